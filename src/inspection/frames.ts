@@ -122,6 +122,8 @@ export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
   readonly intervalMs?: number | undefined;
   /** Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. Since 0.9.0. */
   readonly knowsEmits?: boolean | undefined;
+  /** Only for the step `complete`: a different service writes to the same series. Since 0.9.0. */
+  readonly hasConflict?: boolean | undefined;
   /** Only for the step `outbox`. */
   readonly outbox?: { readonly action: (typeof OUTBOX_ACTIONS)[number]; readonly id: string } | undefined;
 }
@@ -184,6 +186,7 @@ export function encodeQuestion({ id, topic, since, read, recovery, backup }: Que
   if (backup?.outbox !== undefined) writer.u8(OUTBOX_ACTIONS.indexOf(backup.outbox.action)).text(backup.outbox.id);
   if (backup?.intervalMs !== undefined) writer.varint(backup.intervalMs);
   if (backup?.knowsEmits !== undefined) writer.bool(backup.knowsEmits);
+  if (backup?.hasConflict !== undefined) writer.bool(backup.hasConflict);
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -219,6 +222,7 @@ function readBackup(reader: ByteReader): BackupRequest {
   if (step === undefined) throw new DecodeError("unknown step of a backup");
   if (step === "revision") return { group, proof, step, intervalMs: reader.varint() };
   if (step === "start" && reader.remaining > 0) return { group, proof, step, knowsEmits: reader.bool() };
+  if (step === "complete" && reader.remaining > 0) return { group, proof, step, hasConflict: reader.bool() };
   if (step !== "outbox") return { group, proof, step };
   const action = OUTBOX_ACTIONS[reader.u8()];
   if (action === undefined) throw new DecodeError("unknown action for an outbox");

@@ -48,6 +48,8 @@ export interface OperatorRequest {
   readonly intervalMs?: number;
   /** For `backup`: see `checkBackupClient`. Since 0.9.0. */
   readonly knowsEmits?: boolean;
+  /** For `complete-backup`: see `completeBackup`. Since 0.9.0. */
+  readonly hasConflict?: boolean;
 }
 
 /** What ends a task that waits for other nodes. */
@@ -76,7 +78,8 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced, timeoutMs, body, outbox, intervalMs, knowsEmits } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs, body, outbox, intervalMs, knowsEmits, hasConflict } =
+    fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -94,6 +97,7 @@ export function decodeRequest(line: string): OperatorRequest {
     ...(outbox !== undefined && { outbox }),
     ...(Number.isSafeInteger(intervalMs) && { intervalMs: intervalMs as number }),
     ...(knowsEmits === true && { knowsEmits }),
+    ...(hasConflict === true && { hasConflict }),
   };
 }
 

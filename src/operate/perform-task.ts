@@ -48,7 +48,7 @@ export async function* performTask(
       checkBackupClient(joined, request.knowsEmits);
       return yield* backUp(joined, signal);
     case "complete-backup":
-      completeBackup(node, joined);
+      completeBackup(node, joined, request.hasConflict);
       return { group };
     case "read-revision":
       return { revision: await readRevision(node, joined, intervalMs, signal) };

@@ -1,4 +1,5 @@
 /** The manifest of `mosaik backup --all`. It is written last, so a folder without it is not a backup. */
+import type { BackupGroup } from "../../operate/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 
@@ -21,6 +22,8 @@ export interface ManifestGroup {
   readonly position: number;
   /** False for an in-memory group. Missing if the node or the command is older than 0.8.0. */
   readonly onDisk?: boolean;
+  /** Identifies the history of a group on disk. Missing if the node or the command is older than 0.9.0. */
+  readonly incarnation?: string;
 }
 
 export interface Manifest {
@@ -33,6 +36,8 @@ export interface Manifest {
   /** The groups that `--except` named, if any. Since 0.8.0. */
   readonly except?: readonly string[];
 }
+
+type StoreField = "onDisk" | "incarnation";
 
 interface Positions {
   readonly groups: readonly Pick<ManifestGroup, "name" | "position" | "onDisk">[];
@@ -86,7 +91,7 @@ function parseJson(text: string): unknown {
 }
 
 function parseGroup(group: unknown, at: number): ManifestGroup {
-  const { name, kind, file, bytes, sha256, position, onDisk }: Record<string, unknown> = Object(group);
+  const { name, kind, file, bytes, sha256, position, onDisk, incarnation }: Record<string, unknown> = Object(group);
   const bad = (field: string): CliFailure => badField(`groups[${at}].${field}`);
   if (typeof name !== "string" || name === "") throw bad("name");
   if (kind !== "state" && kind !== "database") throw bad("kind");
@@ -95,7 +100,13 @@ function parseGroup(group: unknown, at: number): ManifestGroup {
   if (typeof sha256 !== "string" || !/^[0-9a-f]{64}$/.test(sha256)) throw bad("sha256");
   if (!isCount(position)) throw bad("position");
   if (onDisk !== undefined && typeof onDisk !== "boolean") throw bad("onDisk");
-  return { name, kind, file, bytes, sha256, position, ...(onDisk !== undefined && { onDisk }) };
+  if (incarnation !== undefined && typeof incarnation !== "string") throw bad("incarnation");
+  return { name, kind, file, bytes, sha256, position, ...storeFieldsOf({ onDisk, incarnation }) };
+}
+
+/** Returns the optional fields of a group's entry, without those that are unknown. */
+export function storeFieldsOf({ onDisk, incarnation }: Pick<BackupGroup, StoreField>): Pick<ManifestGroup, StoreField> {
+  return { ...(onDisk !== undefined && { onDisk }), ...(incarnation !== undefined && { incarnation }) };
 }
 
 function isNames(value: unknown): value is string[] {

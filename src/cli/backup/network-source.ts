@@ -45,11 +45,12 @@ export async function withNetworkSource<T>(
     if (otherGroups.length > 0)
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);
     return await work({
+      host: node.name,
       list: async () => ({ network: settings.requireNetwork(), groups: backup.groups }),
       controlOutbox: (name, request) => backup.controlOutbox(name, request),
       read: (name) => backup.read(name),
       readRevision: (name, intervalMs) => backup.readRevision(name, intervalMs),
-      complete: (names) => backup.complete(names),
+      complete: (names, hasConflict) => backup.complete(names, hasConflict),
     });
   } catch (error) {
     if (node === undefined) throw choiceFailureOf(error, group, survey.adviceIfRefused);

@@ -10,13 +10,14 @@ export async function reportStored(
   call: Call,
   source: BackupSource,
   groups: readonly { readonly name: string; readonly entriesLeftOut?: number | undefined }[],
+  hasConflict = false,
 ): Promise<void> {
   const current: string[] = [];
   for (const { name, entriesLeftOut } of groups) {
     if (entriesLeftOut === undefined) current.push(name);
     else warnOfMissingWrites(call.output, `the backup of \`${name}\``, entriesLeftOut);
   }
-  await reportComplete(call, source, current);
+  await reportComplete(call, source, current, hasConflict);
 }
 
 /** Only warns if it fails, because the backup is already stored. */
@@ -24,9 +25,10 @@ export async function reportComplete(
   { output, signals }: Call,
   source: BackupSource,
   groups: readonly string[],
+  hasConflict = false,
 ): Promise<void> {
   try {
-    await source.complete(groups);
+    await source.complete(groups, hasConflict);
   } catch (error) {
     if (signals.asked.aborted) return;
     output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);

@@ -2,6 +2,8 @@ import type { BackupListing, BackupSummary, DeliveryMarks, OutboxRequest } from 
 
 /** The node that `mosaik backup` talks to. It reads one group at a time, but calls `controlOutbox` during a read. */
 export interface BackupSource {
+  /** Names the node for an operator. */
+  readonly host?: string;
   list(): Promise<BackupListing>;
   /** Runs the node's `controlOutbox` for a group of the kind `state`. */
   controlOutbox(group: string, request: OutboxRequest): Promise<DeliveryMarks>;
@@ -9,6 +11,6 @@ export interface BackupSource {
   read(group: string): AsyncGenerator<Uint8Array, BackupSummary, void>;
   /** Runs the node's `readRevision`. Undefined if the node cannot tell, or is older than 0.8.0. */
   readRevision(group: string, intervalMs: number): Promise<string | undefined>;
-  /** Reports that the backups of these groups are stored. */
-  complete(groups: readonly string[]): Promise<void>;
+  /** Reports that the backups of these groups are stored. @param hasConflict - a different service writes to the same series */
+  complete(groups: readonly string[], hasConflict?: boolean): Promise<void>;
 }

@@ -11,7 +11,14 @@ import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
 import { withProgress } from "../progress.ts";
 import { withGroupFailures } from "./group-failure.ts";
-import { encodeManifest, fileNameOf, MANIFEST_FILE, type Manifest, type ManifestGroup } from "./manifest.ts";
+import {
+  encodeManifest,
+  fileNameOf,
+  MANIFEST_FILE,
+  type Manifest,
+  type ManifestGroup,
+  storeFieldsOf,
+} from "./manifest.ts";
 import { saveGroups } from "./save-groups.ts";
 import type { BackupSource } from "./source.ts";
 
@@ -37,7 +44,7 @@ export async function writeFolder(
   const names: string[] = [];
   for (const group of groups) names.push(fileNameOf(group, names));
   const save = async (group: BackupGroup, pieces: ReturnType<BackupSource["read"]>): Promise<SavedGroup> => {
-    const { name, kind, onDisk } = group;
+    const { name, kind } = group;
     const file = names[groups.indexOf(group)] as string;
     const hash = createHash("sha256");
     const { bytes, result } = await writeWholeFile(join(folder, file), (write) =>
@@ -55,7 +62,7 @@ export async function writeFolder(
       bytes,
       sha256,
       position,
-      ...(onDisk !== undefined && { onDisk }),
+      ...storeFieldsOf(group),
       ...(entriesLeftOut !== undefined && { entriesLeftOut }),
     };
   };

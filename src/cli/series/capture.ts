@@ -6,7 +6,7 @@ import { realEnv } from "../../env/index.ts";
 import type { BackupGroup } from "../../operate/index.ts";
 import { writeAll } from "../atomic-file.ts";
 import { withGroupFailures } from "../backup/group-failure.ts";
-import { fileNameOf, type ManifestGroup } from "../backup/manifest.ts";
+import { fileNameOf, type ManifestGroup, storeFieldsOf } from "../backup/manifest.ts";
 import { maySend, saveGroups } from "../backup/save-groups.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { PageDigests, PageEncoder } from "./pages.ts";
@@ -27,6 +27,8 @@ export interface GroupBaseline {
 export interface CapturedGroup extends GroupBaseline {
   /** Describes `entry.file` in the work folder. Null if the group has not changed. */
   readonly pages: StoredPages | null;
+  /** The revision has not changed, so `entry` is from an earlier round, and its position may be behind the group's. */
+  readonly isReused?: boolean;
   readonly entriesLeftOut?: number | undefined;
 }
 
@@ -68,7 +70,13 @@ export async function captureGroups(options: CaptureOptions): Promise<readonly C
       const file = names[groups.indexOf(group)] as string;
       const captured = await writeChangedPages({ ...group, file }, pieces, baselineOf(group.name), folder);
       const unchanged = findUnchanged(group.name);
-      if (unchanged !== undefined) return { ...unchanged, entry: { ...unchanged.entry, file }, pages: null };
+      if (unchanged !== undefined)
+        return {
+          ...unchanged,
+          entry: { ...unchanged.entry, ...storeFieldsOf(group), file },
+          pages: null,
+          isReused: true,
+        };
       return { ...captured, revision: captured.entriesLeftOut === undefined ? revisions.get(group.name) : undefined };
     },
   });
@@ -84,7 +92,7 @@ function withoutFirstPause(control: BackupSource["controlOutbox"]): BackupSource
 }
 
 async function writeChangedPages(
-  { name, kind, onDisk, file }: BackupGroup & { readonly file: string },
+  { name, kind, file, ...group }: BackupGroup & { readonly file: string },
   pieces: Pieces,
   baseline: GroupBaseline | undefined,
   folder: WorkFolder,
@@ -113,7 +121,7 @@ async function writeChangedPages(
     await write(encoder.end());
     const { position, entriesLeftOut } = result;
     const sha256 = plainHash.digest("hex");
-    const entry = { name, kind, file, bytes, sha256, position, ...(onDisk !== undefined && { onDisk }) };
+    const entry = { name, kind, file, bytes, sha256, position, ...storeFieldsOf(group) };
     const isWhole = digests === undefined || baseline?.digests === undefined;
     const pages = { bytes: storedBytes, sha256: storedHash.digest("hex"), isWhole };
     return { entry, digests, entriesLeftOut, pages: sha256 === baseline?.entry.sha256 ? null : pages };

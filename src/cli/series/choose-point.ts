@@ -3,39 +3,45 @@ import { fallenGroups } from "../backup/manifest.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
-import { startMsOf, startTimeOf } from "./names.ts";
+import { describeRivals, findConflict, readOutline } from "./histories.ts";
+import { beforeOption, describePoint, isPointId, pointIdOf, startMsOf } from "./names.ts";
 import type { SeriesPoint } from "./point.ts";
 import type { SeriesReader } from "./series-reader.ts";
 
-const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)$/;
+const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?) ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?)$/;
 
-/** Parses the value of `--before`. @throws `CliFailure` */
-export function parseBefore(text: string): number {
-  const day = TIME.exec(text)?.[1];
-  const timeMs = Date.parse(text);
+/** Parses the value of `--before`. @returns a point's id, or a time in milliseconds @throws `CliFailure` */
+export function parseBefore(text: string): string | number {
+  const id = pointIdOf(text) ?? text;
+  if (isPointId(id)) return id;
+  const [, day, time, zoneHours = "+00", zoneMinutes = "00"] = TIME.exec(text) ?? [];
+  const timeMs = Date.parse(`${day}T${time}${zoneHours}:${zoneMinutes}`);
   // `Date` turns February 30 into a day in March.
   if (day !== undefined && !Number.isNaN(timeMs) && new Date(day).toJSON()?.startsWith(day)) return timeMs;
-  throw wrongUsage("`--before` must be a time with a zone, such as 2027-01-05T14:03:00Z or 2027-01-05T15:03:00+01:00");
+  const examples = "2027-01-05T14:03:00Z or 2027-01-05T15:03:00+01:00";
+  throw wrongUsage(`\`--before\` must be a time with a zone, such as ${examples}, or the id of a backup`);
 }
 
 export function describeRange({ destination, ids }: SeriesReader): string {
   const [first, last] = [ids[0], ids.at(-1)];
   if (first === undefined || last === undefined) return `${destination.label} has no complete backup`;
-  if (first === last) return `${destination.label} has 1 backup, from ${startTimeOf(first)}`;
-  return `${destination.label} has ${ids.length} backups, from ${startTimeOf(first)} to ${startTimeOf(last)}`;
+  if (first === last) return `${destination.label} has 1 backup, from ${describePoint(first)}`;
+  return `${destination.label} has ${ids.length} backups, from ${describePoint(first)} to ${describePoint(last)}`;
 }
 
-/** @throws `SeriesDamage`, `CliFailure` */
+/** @param before - from `parseBefore` @throws `SeriesDamage`, `CliFailure` */
 export async function choosePoint(
   series: SeriesReader,
-  beforeMs: number | undefined,
+  before: string | number | undefined,
   output: Pick<Output, "note">,
 ): Promise<SeriesPoint> {
+  if (typeof before !== "string") await checkConflict(series, before !== undefined, output);
   for (const id of [...series.ids].reverse()) {
-    if (beforeMs !== undefined && startMsOf(id) > beforeMs) continue;
+    if (typeof before === "string" && id !== before) continue;
+    if (typeof before === "number" && startMsOf(id) > before) continue;
     const point = await series.readPoint(id);
-    if (beforeMs !== undefined && Date.parse(point.completedAt) > beforeMs) continue;
-    if (beforeMs === undefined && point.missing.length > 0 && id !== series.ids[0]) {
+    if (typeof before === "number" && Date.parse(point.completedAt) > before) continue;
+    if (before === undefined && point.missing.length > 0 && id !== series.ids[0]) {
       const text = `the backup from ${point.backup.createdAt} lacks ${quoted(point.missing)}, so the one before it is used`;
       output.note(`mosaik: ${text}. ${howToRestore(point)}`);
       continue;
@@ -45,9 +51,20 @@ export async function choosePoint(
   }
   const text =
     series.ids.length > 0
-      ? `no backup was complete by that time: ${describeRange(series)}`
+      ? `no backup ${typeof before === "string" ? "has that id" : "was complete by that time"}: ${describeRange(series)}`
       : `${describeRange(series)}${series.files.size > 0 ? ", but is not empty" : ""}: check its name`;
   throw new CliFailure(EXIT.no, "no-backup", `${text}. Nothing was changed`);
+}
+
+/** @throws `CliFailure` if two services write to the series, unless the operator has chosen a time */
+async function checkConflict(series: SeriesReader, hasTime: boolean, output: Pick<Output, "note">): Promise<void> {
+  const { rivals } = findConflict(await readOutline(series));
+  if (rivals.length === 0) return;
+  const text = describeRivals(series.destination.label, rivals);
+  if (hasTime) return output.note(`mosaik: ${text}\nA time can select a backup of any of them, so check its host.`);
+  const fix = "Pass the `--before` of the one that you want. Nothing was changed";
+  const histories = rivals.map(({ id, host }) => ({ host, before: id }));
+  throw new CliFailure(EXIT.no, "backup-conflict", `${text}\n${fix}`, { histories });
 }
 
 async function warnOfEarlierPoints(
@@ -69,8 +86,8 @@ async function warnOfEarlierPoints(
   }
 }
 
-function howToRestore({ completedAt }: SeriesPoint): string {
-  return `To restore it instead, pass \`--before ${completedAt}\``;
+function howToRestore({ id }: SeriesPoint): string {
+  return `To restore it instead, pass ${beforeOption(id)}`;
 }
 
 function quoted(groups: readonly string[]): string {

@@ -16,6 +16,8 @@ export interface PointContent {
   readonly id: string;
   /** When the destination had all pages, in ISO 8601. */
   readonly completedAt: string;
+  /** The host or the node that was backed up. Since 0.9.0. */
+  readonly host?: string | undefined;
   /** Null for a full backup. */
   readonly base: { readonly id: string; readonly sha256: string } | null;
   /** The manifest of the plain backup that this point restores to. */
@@ -71,9 +73,10 @@ export function orDamaged<T>(file: string, decode: () => T | undefined): T {
 }
 
 /** Throws if a list or an object has the wrong type. A base must be older, so a chain has no cycle. */
-function isValid({ id, completedAt, base, backup, pages, missing, lastSeen }: PointContent): boolean {
+function isValid({ id, completedAt, host, base, backup, pages, missing, lastSeen }: PointContent): boolean {
   return (
     new Date(completedAt).toISOString() === completedAt &&
+    (host === undefined || typeof host === "string") &&
     (base === null || (isPointId(base.id) && base.id < id && chainOf(base.id) === chainOf(id))) &&
     pages.length === backup.groups.length &&
     pages.every((one) => one === null || (isCount(one.bytes) && typeof one.isWhole === "boolean")) &&

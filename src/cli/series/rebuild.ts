@@ -5,7 +5,8 @@ import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import { readFile } from "../restore/entries.ts";
 import { hashOf } from "../restore/verify-all.ts";
-import { manifestName, pointIdOf } from "./names.ts";
+import { findConflict, isOtherHistory, readOutline } from "./histories.ts";
+import { beforeOption, manifestName, pointIdOf } from "./names.ts";
 import { PAGE_BYTES } from "./pages.ts";
 import { SeriesDamage, type SeriesPoint } from "./point.ts";
 import type { SeriesReader } from "./series-reader.ts";
@@ -35,17 +36,24 @@ export async function rebuild(
   }
 }
 
-/** Returns an error that names the last point before the damage whose files are all intact. */
-export async function explainDamage(series: SeriesReader, damage: SeriesDamage): Promise<CliFailure> {
+/** Returns an error that names the last point before the damage whose files are all intact. During a conflict, it stays in the chosen history. */
+export async function explainDamage(
+  series: SeriesReader,
+  damage: SeriesDamage,
+  chosen: SeriesPoint | undefined,
+): Promise<CliFailure> {
   const text = `${damage.message} in ${series.destination.label}, so nothing was changed`;
+  const { rivals } = findConflict(await readOutline(series));
   let damagedId = pointIdOf(damage.file) as string;
   for (const id of [...series.ids].reverse()) {
     if (id >= damagedId) continue;
     try {
-      const { backup, completedAt, missing } = await series.readPoint(id);
+      const point = await series.readPoint(id);
+      const { backup, completedAt, missing } = point;
       if (missing.length > 0) continue;
+      if (chosen !== undefined && isOtherHistory(point, chosen.backup.groups) && rivals.length > 0) continue;
       await series.verify(id);
-      const fix = `The last good backup is from ${backup.createdAt}: pass \`--before ${completedAt}\``;
+      const fix = `The last good backup is from ${backup.createdAt}: pass ${beforeOption(id)}`;
       return new CliFailure(EXIT.no, damage.code, `${text}. ${fix}`, { lastGood: completedAt });
     } catch (error) {
       if (!(error instanceof SeriesDamage)) throw error;

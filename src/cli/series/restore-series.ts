@@ -11,8 +11,8 @@ import { findReasonToSkip, isOwnRestoreUnfinished, reportSkipped } from "../rest
 import { describeBackup, restoreAll } from "../restore/restore-all.ts";
 import type { RebuiltBackup } from "../restore/verify-all.ts";
 import { choosePoint, describeRange, parseBefore } from "./choose-point.ts";
-import { isUrl, pointIdOf } from "./names.ts";
-import { SeriesDamage } from "./point.ts";
+import { beforeOption, isUrl, pointIdOf } from "./names.ts";
+import { SeriesDamage, type SeriesPoint } from "./point.ts";
 import { explainDamage, rebuild } from "./rebuild.ts";
 import { SeriesReader } from "./series-reader.ts";
 
@@ -33,7 +33,7 @@ export async function restoreFrom(
 ): Promise<number> {
   const { output, settings } = call;
   const signal = call.signals.asked;
-  const beforeMs = before === undefined ? undefined : parseBefore(before);
+  const limit = before === undefined ? undefined : parseBefore(before);
   const skip = (reason: string): number => {
     reportSkipped(output, reason);
     return EXIT.done;
@@ -51,16 +51,19 @@ export async function restoreFrom(
     output.note(`mosaik: ${series.destination.label} has no backup, so the service starts empty`);
     return skip("there is no backup");
   }
+  let chosen: SeriesPoint | undefined;
   try {
-    const point = await choosePoint(series, beforeMs, output);
+    const point = await choosePoint(series, limit, output);
+    chosen = point;
+    const host = point.host === undefined ? "" : `, of ${point.host},`;
     const backup: RebuiltBackup = {
       manifest: point.backup,
-      origin: `${describeRange(series)}\nthe chosen one was complete at ${point.completedAt}`,
+      origin: `${describeRange(series)}\nthe chosen one${host} was complete at ${point.completedAt} (${beforeOption(point.id)})`,
       writeFiles: (folder) => rebuild(series, point, folder, signal),
     };
     return await (into === undefined ? restoreAll(call, backup, yes, ifEmpty) : restoreInto(call, backup, into));
   } catch (error) {
-    throw error instanceof SeriesDamage ? await explainDamage(series, error) : error;
+    throw error instanceof SeriesDamage ? await explainDamage(series, error, chosen) : error;
   }
 }
 

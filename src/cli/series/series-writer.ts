@@ -1,5 +1,6 @@
-/** Adds points to a series. Each builds on this writer's previous one, so a second writer only adds a branch. */
+/** Adds points to a series. Each builds on this writer's previous one, so a second writer cannot damage it. */
 import { join } from "node:path";
+import type { BackupGroup } from "../../operate/index.ts";
 import { fallenGroups, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { listGroups } from "../backup/write-folder.ts";
@@ -8,9 +9,20 @@ import type { Destination } from "../destination/destination.ts";
 import type { Output } from "../output.ts";
 import { type CapturedGroup, captureGroups, type GroupBaseline } from "./capture.ts";
 import { expireChains } from "./expiry.ts";
-import { DAY_MS, manifestName, markName, newPointId, pagesName, startMsOf, startTimeOf } from "./names.ts";
-import { PageDigests } from "./pages.ts";
+import { describeRivals, findConflict, historyOf, isOtherHistory, isSameHistory, readOutline } from "./histories.ts";
+import {
+  beforeOption,
+  DAY_MS,
+  describePoint,
+  manifestName,
+  markName,
+  newPointId,
+  pagesName,
+  startMsOf,
+  startTimeOf,
+} from "./names.ts";
 import { decodePoint, encodePoint, type PointContent, SeriesDamage, type SeriesPoint } from "./point.ts";
+import { isWorthResuming, readBaselines } from "./resume.ts";
 import { filesOf, SeriesReader } from "./series-reader.ts";
 import { withWorkFolder } from "./work-folder.ts";
 
@@ -32,17 +44,24 @@ export interface SeriesRound {
   /** Undefined if nothing has changed. */
   readonly point: SeriesPoint | undefined;
   readonly groups: readonly CapturedGroup[];
+  /** A different service writes to the same series. */
+  readonly hasConflict: boolean;
 }
 
 export class SeriesWriter {
   readonly #options: SeriesOptions;
-  /** This writer's last point, or else the latest one when it started. */
+  /** This writer's last point, or else the one that it found to continue when it started. */
   #previous: SeriesPoint | undefined;
   /** That point and its bases. Empty if the next point must be a full backup. */
   #chain: readonly SeriesPoint[] = [];
   #baselines: readonly GroupBaseline[] = [];
   #series: SeriesReader | undefined;
   #roundsSinceListing = 0;
+  /** See `readOutline`. */
+  #outline: readonly SeriesPoint[] = [];
+  /** This writer's points that the listing lacks. */
+  #unlistedIds: string[] = [];
+  #hasConflict = false;
   /** The marks that were reported since the last full backup. */
   readonly #reportedMarks = new Set<string>();
 
@@ -60,7 +79,8 @@ export class SeriesWriter {
     for (const { name } of first.groups) await readRevision(name);
     const series = await this.#list();
     const latest = await this.#findLatest(series, first.network);
-    await this.#checkChain(series, latest);
+    this.#outline = await readOutline(series, this.#outline, this.#unlistedIds);
+    await this.#checkChain(series, this.#preferOwnHistory(latest, first.groups));
     const startMs = nowMs();
     // The node may have joined more groups while the chain was read.
     const { network, groups } = await listGroups(source, except);
@@ -68,7 +88,7 @@ export class SeriesWriter {
     const round = await withWorkFolder(async (folder) => {
       const captured = await captureGroups({ source, groups, baselines: this.#baselines, readRevision, folder });
       const isSame = captured.length === this.#baselines.length && captured.every(({ pages }) => pages === null);
-      if (isSame && intervalMs !== undefined && newestId === this.#previous?.id)
+      if (isSame && intervalMs !== undefined && this.#isPreviousEnough(newestId, groups, startMs))
         return { point: undefined, groups: captured };
       const backup: Manifest = {
         version: 1,
@@ -77,16 +97,18 @@ export class SeriesWriter {
         groups: captured.map(({ entry }) => entry),
         ...(except.length > 0 && { except }),
       };
-      await this.#markIfFallen(series, latest, backup);
+      await this.#markIfFallen(series, latest, captured);
       // The new point must sort last, even if the clock was set back.
-      const id = newPointId(Math.max(startMs, newestId ? startMsOf(newestId) + 1 : 0), this.#chain[0]?.id);
+      const idMs = Math.max(startMs, newestId ? startMsOf(newestId) + 1 : 0);
+      const id = newPointId(idMs, this.#chain[0]?.id, historyOf(groups));
       await this.#uploadPages(id, captured, folder.path);
-      return { point: await this.#commit(id, backup, captured), groups: captured };
+      return { point: await this.#commit({ id, host: source.host, backup }, captured), groups: captured };
     });
     if (round.point?.base === null) this.#reportStillMissing(series, round.point);
     this.#baselines = round.groups;
     this.#series = series;
-    return round;
+    this.#updateConflict(round.point?.base === null);
+    return { ...round, hasConflict: this.#hasConflict };
   }
 
   /** Deletes what has expired. Call it after `addPoint` has succeeded. */
@@ -96,6 +118,7 @@ export class SeriesWriter {
     if (this.#series === undefined || this.#roundsSinceListing > 0 || this.#previous?.missing.length !== 0) return;
     // A service may join a group only on demand, so a missing group may still have data.
     const neededIds = this.#previous.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
+    neededIds.push(...findConflict(this.#outline).neededIds);
     for (const id of await expireChains(this.#series, this.#previous.id, neededIds, nowMs(), keepDays))
       this.#reportMark(id, "a group");
   }
@@ -106,6 +129,7 @@ export class SeriesWriter {
     this.#series = undefined;
     if (known !== undefined && ++this.#roundsSinceListing * NAMES_PER_ROUND < known.files.size) return known;
     this.#roundsSinceListing = 0;
+    this.#unlistedIds = [];
     return SeriesReader.open(this.#options.destination);
   }
 
@@ -123,13 +147,42 @@ export class SeriesWriter {
     return undefined;
   }
 
+  /** A different service's point would make a poor base, and its groups would count as missing. */
+  #preferOwnHistory(latest: SeriesPoint | undefined, groups: readonly BackupGroup[]): SeriesPoint | undefined {
+    if (latest === undefined || !isOtherHistory(latest, groups)) return latest;
+    return this.#outline.findLast((point) => isSameHistory(point, groups)) ?? latest;
+  }
+
+  /** False if even an idle service needs a new point, because a restore would not take its previous one. */
+  #isPreviousEnough(newestId: string | undefined, groups: readonly BackupGroup[], nowMs: number): boolean {
+    const previous = this.#previous;
+    if (previous === undefined || previous.id !== newestId || previous.missing.length > 0) return false;
+    const { rivals, endsAtMs } = findConflict(this.#outline);
+    return isSameHistory(previous, groups) && (rivals.length === 0 || nowMs < endsAtMs);
+  }
+
+  /** Logs the start and the end of a conflict, and repeats the warning with each full backup. */
+  #updateConflict(isFull: boolean): void {
+    const { output, destination } = this.#options;
+    const { rivals } = findConflict(this.#outline);
+    const hadConflict = this.#hasConflict;
+    this.#hasConflict = rivals.length > 0;
+    if (this.#hasConflict && (isFull || !hadConflict)) {
+      const fix = "Stop the wrong service's backups, or give it its own destination";
+      const effect = "Until only one has written for a day, a restore needs `--before`";
+      output.note(`mosaik: ${describeRivals(destination.label, rivals)}\n${fix}. ${effect}.`);
+    } else if (hadConflict && !this.#hasConflict)
+      output.note(`mosaik: only this service writes to ${destination.label} now, so a restore takes its latest backup`);
+  }
+
   /** Continues the stored chain after a start, and drops a chain that is a day old or damaged. */
   async #checkChain(series: SeriesReader, latest: SeriesPoint | undefined): Promise<void> {
     const { nowMs, output } = this.#options;
     let isUsable = false;
     try {
       const isResuming = this.#previous === undefined && latest !== undefined;
-      if (isResuming) this.#chain = await series.readChain(latest.id);
+      if (isResuming)
+        this.#chain = isWorthResuming(series, latest.id, nowMs()) ? await series.readChain(latest.id) : [];
       const full = this.#chain.at(-1);
       if (full !== undefined && Math.abs(nowMs() - Date.parse(full.backup.createdAt)) < DAY_MS) {
         if (this.#roundsSinceListing === 0) checkListed(series, this.#chain);
@@ -148,15 +201,25 @@ export class SeriesWriter {
   }
 
   /** Runs before the new point exists, so that a crash cannot lose the mark. */
-  async #markIfFallen(series: SeriesReader, latest: SeriesPoint | undefined, backup: Manifest): Promise<void> {
+  async #markIfFallen(
+    series: SeriesReader,
+    latest: SeriesPoint | undefined,
+    captured: readonly CapturedGroup[],
+  ): Promise<void> {
     const previous = this.#previous;
     if (previous === undefined) return;
+    const groups = captured.map(({ entry }) => entry);
+    const justRead = captured.filter(({ isReused }) => !isReused).map(({ entry }) => entry);
+    const isRival = findConflict(this.#outline).rivals.some((point) => isSameHistory(point, groups));
     const earlier = [previous, latest !== undefined && latest.id > previous.id ? latest : undefined];
     for (const { group, id } of previous.lastSeen)
-      if (hasGroup(backup, group)) earlier.push(await series.findPoint(id));
+      if (hasGroup({ groups }, group)) earlier.push(await series.findPoint(id));
     for (const point of earlier) {
-      const [fallen] = point === undefined ? [] : fallenGroups(point.backup, backup);
-      if (point === undefined || fallen === undefined) continue;
+      if (point === undefined) continue;
+      const isOther = isOtherHistory(point, groups);
+      const [fallen] = fallenGroups(point.backup, { groups: isOther ? groups : justRead });
+      // One of two rivals is behind in every round.
+      if (fallen === undefined || (isOther && isRival)) continue;
       const text = "A group's position fell after this backup. Delete this file to let the backup expire.\n";
       await series.destination.put(markName(point.id), Buffer.from(text));
       this.#reportMark(point.id, `\`${fallen}\``);
@@ -168,7 +231,7 @@ export class SeriesWriter {
     this.#reportedMarks.add(id);
     const { output, destination } = this.#options;
     const reason = `the position of ${group} fell after it, so the service may have restarted empty`;
-    const fix = `restore it with \`--before\`, or delete ${markName(id)} in ${destination.label} to let it expire`;
+    const fix = `restore it with ${beforeOption(id)}, or delete ${markName(id)} in ${destination.label} to let it expire`;
     output.note(`mosaik: keeping the backup from ${startTimeOf(id)}, because ${reason}: ${fix}`);
   }
 
@@ -176,7 +239,7 @@ export class SeriesWriter {
     const { except, output } = this.#options;
     for (const { group, id } of lastSeen) {
       if (missing.includes(group) || except.includes(group) || !ids.includes(id)) continue;
-      const text = `this backup still lacks \`${group}\`, so the one from ${startTimeOf(id)} is kept`;
+      const text = `this backup still lacks \`${group}\`, so the one from ${describePoint(id)} is kept`;
       const fix = "join the group when the service starts, or name it in `--except` to let that backup expire";
       output.note(`mosaik: ${text}: ${fix}`);
     }
@@ -198,12 +261,16 @@ export class SeriesWriter {
     }
   }
 
-  async #commit(id: string, backup: Manifest, groups: readonly CapturedGroup[]): Promise<SeriesPoint> {
+  async #commit(
+    { id, host, backup }: Pick<PointContent, "id" | "host" | "backup">,
+    groups: readonly CapturedGroup[],
+  ): Promise<SeriesPoint> {
     const { destination, nowMs, output } = this.#options;
     const [base] = this.#chain;
     const bytes = encodePoint({
       id,
       completedAt: new Date(nowMs()).toISOString(),
+      host,
       base: base === undefined ? null : { id: base.id, sha256: base.sha256 },
       backup,
       pages: groups.map(({ pages }) => pages),
@@ -214,13 +281,15 @@ export class SeriesWriter {
     this.#previous = point;
     this.#chain = [point, ...this.#chain];
     this.#baselines = groups;
+    this.#outline = [...this.#outline, point];
+    this.#unlistedIds.push(id);
     for (const group of point.missing)
       output.note(`mosaik: this backup lacks \`${group}\`, which the previous one has: the node may still be starting`);
     return point;
   }
 }
 
-function hasGroup({ groups }: Manifest, group: string): boolean {
+function hasGroup({ groups }: Pick<Manifest, "groups">, group: string): boolean {
   return groups.some(({ name }) => name === group);
 }
 
@@ -243,15 +312,4 @@ function checkListed({ files }: SeriesReader, chain: readonly SeriesPoint[]): vo
   for (const group of chain[0]?.backup.groups ?? [])
     for (const { name, bytes } of filesOf(chain, group.name))
       if (files.get(name) !== bytes) throw new SeriesDamage(name, files.has(name) ? "damaged" : "missing");
-}
-
-/** Reads the pages themselves instead of stored digests, so that no increment builds on a damaged file. */
-async function readBaselines(series: SeriesReader, chain: readonly SeriesPoint[]): Promise<readonly GroupBaseline[]> {
-  const baselines: GroupBaseline[] = [];
-  for (const entry of chain[0]?.backup.groups ?? []) {
-    const digests = entry.kind === "database" ? new PageDigests() : undefined;
-    await series.readPages(chain, entry, (index, page) => digests?.set(index, page));
-    baselines.push({ entry, digests });
-  }
-  return baselines;
 }

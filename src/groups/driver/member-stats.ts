@@ -17,6 +17,8 @@ export class MemberStats {
   readonly startCall: StartCall | undefined;
   /** When this member last served a backup that its client then stored, by the wall clock. */
   lastBackupMs: number | undefined;
+  /** The last such time at which a different service wrote to the same series. */
+  backupConflictMs: number | undefined;
   /** The interval that `mosaik backup --every` last reported to this member. */
   backupIntervalMs: number | undefined;
   readonly #nowUs: () => number;

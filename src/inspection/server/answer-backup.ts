@@ -24,7 +24,7 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
       signal: AbortSignal,
     ): Promise<object>;
     readRevision(joined: JoinedMember, intervalMs: number, signal: AbortSignal): Promise<string | undefined>;
-    complete(joined: JoinedMember): void;
+    complete(joined: JoinedMember, hasConflict: boolean | undefined): void;
   };
 }
 
@@ -74,7 +74,7 @@ export class BackupSession {
 
   async #perform(
     joined: JoinedMember,
-    { step, outbox, intervalMs, knowsEmits }: BackupRequest,
+    { step, outbox, intervalMs, knowsEmits, hasConflict }: BackupRequest,
     { link }: InspectorLink,
     signal: AbortSignal,
   ): Promise<object> {
@@ -93,7 +93,7 @@ export class BackupSession {
       this.#transfer = new BackupTransfer(joined, scope);
     } else if (step === "complete") {
       if (!this.#fetched.has(joined.member)) throw new ReadRefusal(REFUSAL.notHere, "no whole backup was fetched");
-      backups.complete(joined);
+      backups.complete(joined, hasConflict);
     }
     return {};
   }

@@ -3,20 +3,17 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { extname, join } from "node:path";
 import { after, it } from "node:test";
-import type { BackupSource } from "../../../src/cli/backup/source.ts";
 import { wrongUsage } from "../../../src/cli/cli-failure.ts";
-import { openDestination } from "../../../src/cli/destination/open-destination.ts";
-import { DAY_MS } from "../../../src/cli/series/names.ts";
+import { DAY_MS, newPointId, pagesName } from "../../../src/cli/series/names.ts";
 import { PAGE_BYTES } from "../../../src/cli/series/pages.ts";
-import type { SeriesPoint } from "../../../src/cli/series/point.ts";
 import { type RoundSchedule, repeatRounds } from "../../../src/cli/series/rounds.ts";
-import { SeriesWriter } from "../../../src/cli/series/series-writer.ts";
 import { withWorkFolder } from "../../../src/cli/series/work-folder.ts";
 import { freeBytes } from "../../../src/storage/file/index.ts";
 import { ROOT } from "../../support/root.ts";
 import { run } from "./series-kit.ts";
+import { Shop } from "./series-shop.ts";
 
 const home = mkdtempSync(join(tmpdir(), "mosaik-series-"));
 after(() => rmSync(home, { recursive: true, force: true }));
@@ -24,80 +21,8 @@ after(() => rmSync(home, { recursive: true, force: true }));
 const noise = (seed: string, outputLength: number): Buffer =>
   createHash("shake128", { outputLength }).update(seed).digest();
 
-/** A service with the database `orders`, whose outbox feeds `jobs`. */
-class Shop {
-  readonly folder = mkdtempSync(join(home, "series-"));
-  readonly destination = openDestination(this.folder, {}, new AbortController().signal);
-  readonly groups = new Map<string, { bytes: Buffer; position: number }>();
-  readonly notes: string[] = [];
-  readonly calls: string[] = [];
-  network = "shop";
-  nowMs = Date.parse("2027-01-05T14:00:00Z");
-  writer = this.newWriter();
-  readonly source: BackupSource = {
-    list: async () => ({
-      network: this.network,
-      groups: [...this.groups.keys()].map((name) => ({
-        name,
-        kind: name === "orders" ? "database" : "state",
-        onDisk: name !== "cache",
-      })),
-    }),
-    controlOutbox: async (_group, { action }) => {
-      if (action !== "read") this.calls.push(action);
-      return { "orders/mail": "" };
-    },
-    read: (name) => this.#read(name),
-    readRevision: async (name) => String(this.groups.get(name)?.position),
-    complete: async () => {},
-  };
-
-  constructor() {
-    this.set("orders", "first", 10);
-    this.set("jobs", "jobs", 10);
-  }
-
-  async *#read(name: string): ReturnType<BackupSource["read"]> {
-    const group = this.groups.get(name);
-    ok(group);
-    for (let at = 0; at < group.bytes.length; at += 100_001) yield group.bytes.subarray(at, at + 100_001);
-    this.calls.push(name);
-    return { position: group.position };
-  }
-
-  set(name: string, content: string | Buffer, position = (this.groups.get(name)?.position ?? 0) + 1): void {
-    this.groups.set(name, { bytes: Buffer.from(content), position });
-  }
-
-  newWriter(except: string[] = []): SeriesWriter {
-    const output = { note: (text: string) => void this.notes.push(text) };
-    const nowMs = () => (this.nowMs += 1_000);
-    return new SeriesWriter({ destination: this.destination, except, keepDays: 7, intervalMs: 60_000, output, nowMs });
-  }
-
-  async add(orders?: string | Buffer, writer = this.writer): Promise<SeriesPoint> {
-    if (orders !== undefined) this.set("orders", orders);
-    const { point } = await writer.addPoint(this.source);
-    await writer.expire();
-    ok(point);
-    return point;
-  }
-
-  has({ id }: SeriesPoint): boolean {
-    return readdirSync(this.folder).some((name) => name.startsWith(id));
-  }
-
-  async restore(before?: string) {
-    const into = join(mkdtempSync(join(home, "into-")), "saved", "backup");
-    const ended = await run(["restore", "--all", this.folder, "--into", into, ...(before ? ["--before", before] : [])]);
-    equal(existsSync(dirname(into)), ended.exitCode === 0);
-    const path = join(into, "orders.sqlite");
-    return { ...ended, into, orders: existsSync(path) ? readFileSync(path, "latin1") : undefined };
-  }
-}
-
 it("stores only changed pages, also after a restart, and restores each point of a file that shrinks and grows", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   const full = noise("full", 600 * PAGE_BYTES);
   const edited = Buffer.from(full).fill(7, 5_000, 5_010);
   const versions = [
@@ -127,7 +52,7 @@ it("stores only changed pages, also after a restart, and restores each point of 
 });
 
 it("uploads after the node is released, and pauses the outbox only if it must", async (test) => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   const put = shop.destination.put.bind(shop.destination);
   test.mock.method(shop.destination, "put", (...args: Parameters<typeof put>) => {
     shop.calls.push(args[0].replace(/.*\./, "."));
@@ -153,7 +78,7 @@ it("uploads after the node is released, and pauses the outbox only if it must", 
 });
 
 it("reads every group of a node that reports no revision", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   shop.source.readRevision = async () => undefined;
   await shop.add();
   await shop.add("second");
@@ -161,7 +86,7 @@ it("reads every group of a node that reports no revision", async () => {
 });
 
 it("continues after a failed upload, whether or not the file arrived", async (test) => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   await shop.add();
   const put = shop.destination.put.bind(shop.destination);
   for (const ending of [".pages", ".json"])
@@ -179,7 +104,7 @@ it("continues after a failed upload, whether or not the file arrived", async (te
 });
 
 it("lets two commands share a destination, but not two networks", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   await shop.add();
   const other = shop.newWriter();
   for (const text of ["second", "third"]) {
@@ -195,7 +120,7 @@ it("lets two commands share a destination, but not two networks", async () => {
 });
 
 it("starts a chain each day, and deletes one once its newest increment has expired", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   const full = await shop.add();
   const orphan = join(shop.folder, `${full.id.slice(0, -8)}00000000.0.pages`);
   for (const path of [orphan, join(shop.folder, "notes.json")]) writeFileSync(path, "");
@@ -215,7 +140,7 @@ it("starts a chain each day, and deletes one once its newest increment has expir
 
 for (const isMissedFirst of [false, true])
   it(`keeps the backup from before an empty restart${isMissedFirst ? " whose first round missed the group" : ""}`, async () => {
-    const shop = new Shop();
+    const shop = new Shop(home);
     shop.set("cache", "warm", 9);
     await shop.add();
     shop.set("cache", "cold", 1);
@@ -237,7 +162,7 @@ for (const isMissedFirst of [false, true])
   });
 
 it("restores the point before one that lacks a group, unless `--except` named it", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   await shop.add();
   shop.groups.delete("jobs");
   shop.nowMs += 9 * DAY_MS;
@@ -256,7 +181,7 @@ it("restores the point before one that lacks a group, unless `--except` named it
 });
 
 it("keeps the last backup of a missing group, and warns with each full backup, until `--except` names the group", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   const last = await shop.add();
   shop.groups.delete("jobs");
   const warned = [];
@@ -276,13 +201,55 @@ it("rejects an empty `--into`, as from an unset variable", async () => {
 });
 
 it("`--before` skips a backup that had only started, and needs a zone", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   await shop.add();
   const { backup } = await shop.add("second");
   equal((await shop.restore(backup.createdAt)).orders, "first");
   match((await shop.restore("2027-01-05T14:30+01:00")).text, /no backup was complete.*2 backups, from/);
   for (const time of ["2027-01-05T14:03:00", "2027-01-05", "2027-02-30T00:00:00Z", "yesterday"])
     equal((await shop.restore(time)).exitCode, 2, time);
+});
+
+it("`--before` takes a time as people type it, or the id that a message names", async () => {
+  const shop = new Shop(home);
+  const { id } = await shop.add();
+  shop.nowMs += 3_600_000;
+  await shop.add("second");
+  const times = ["14:30Z", "14:30:00 UTC", "14:30:00.123456+00", "16:30+02", "20:00:00 +0530", "09:30-05:00"];
+  for (const before of [id, `${id}.json`, ...times.map((time) => `2027-01-05 ${time}`)])
+    equal((await shop.restore(before)).orders, "first", before);
+  equal((await shop.restore("2027-01-05 14:30")).exitCode, 2);
+  match((await shop.restore(id.replace("2027", "2028"))).text, /no backup has that id/);
+  const named = [];
+  for (const [, before] of (await shop.restore()).text.matchAll(/`--before (.*?)`/g))
+    named.push((await shop.restore(before)).orders);
+  deepEqual(named, ["first", "second", "second"]);
+});
+
+it("a quiet service stores one more point after the one that lacks a group", async () => {
+  const shop = new Shop(home);
+  await shop.add();
+  shop.groups.delete("jobs");
+  await shop.add("second");
+  await shop.add();
+  equal((await shop.restore()).orders, "second");
+  equal((await shop.writer.addPoint(shop.source)).point, undefined);
+});
+
+it("a restarted command takes a full backup instead of downloading a long chain, but not in a crash loop", async (test) => {
+  const shop = new Shop(home);
+  for (const seed of "abcde") await shop.add(noise(seed, 300 * PAGE_BYTES));
+  const unfinished = join(shop.folder, pagesName(newPointId(shop.nowMs, undefined), 0));
+  writeFileSync(unfinished, "");
+  ok((await shop.add("after a crash during a full backup", shop.newWriter())).base);
+  rmSync(unfinished);
+  const { mock } = test.mock.method(shop.destination, "get");
+  equal((await shop.add("restarted", shop.newWriter())).base, null);
+  deepEqual(
+    mock.calls.map((call) => extname(call.arguments[0])),
+    [".json", ".json", ".json"],
+  );
+  for (const text of "abcde") ok((await shop.add(text, shop.newWriter())).base);
 });
 
 it("names the last good point after damage, and does not build on a damaged chain", async () => {
@@ -293,7 +260,7 @@ it("names the last good point after damage, and does not build on a damaged chai
     );
   for (const ending of [".json", ".1.pages"])
     for (const damage of [rmSync, flip]) {
-      const shop = new Shop();
+      const shop = new Shop(home);
       await shop.add();
       const { id } = await shop.add("second");
       await shop.add("third");
@@ -308,7 +275,7 @@ it("names the last good point after damage, and does not build on a damaged chai
 });
 
 it("restores and continues a series of format 1", async () => {
-  const shop = new Shop();
+  const shop = new Shop(home);
   const frozen = readFileSync(join(ROOT, "test/features/operate/series-format-1.json"), "utf8");
   for (const [name, bytes] of Object.entries<string>(JSON.parse(frozen)))
     writeFileSync(join(shop.folder, name), bytes, "base64");
