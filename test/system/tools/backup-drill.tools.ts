@@ -1,4 +1,4 @@
-// Continuous backups of one process to a real S3 server, through crashes, a lost volume and a wrong DELETE.
+// Continuous backups of one process to a real S3 server, through crashes, a lost volume, a wrong DELETE and a change of hosts.
 import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomBytes, randomUUID } from "node:crypto";
@@ -25,7 +25,7 @@ const KILLS_EACH = 2;
 
 class Deployment {
   readonly root = mkdtempSync(join(tmpdir(), "mosaik-drill-"));
-  readonly store = new S3Server(this.root);
+  readonly store: S3Server;
   /** The time at which each order was acknowledged. */
   readonly acknowledged = new Map<string, number>();
   shop: Child | undefined;
@@ -33,6 +33,15 @@ class Deployment {
   readonly #volume = join(this.root, "data");
   readonly #charges = join(this.root, "charges");
   readonly #secret = randomBytes(32).toString("hex");
+
+  /** @param store - that of a different host */
+  constructor(store?: S3Server) {
+    this.store = store ?? new S3Server(this.root);
+  }
+
+  get backupLog(): string {
+    return readFileSync(join(this.root, "backup.log"), "utf8");
+  }
 
   get #env(): NodeJS.ProcessEnv {
     return {
@@ -70,10 +79,15 @@ class Deployment {
     return stderr;
   }
 
-  startBackup(): void {
-    const args = [...CLI.options, CLI.path, "backup", "--all", DESTINATION, "--every", "1s"];
+  startBackup(every = "1s"): void {
+    const args = [...CLI.options, CLI.path, "backup", "--all", DESTINATION, "--every", every];
     const output = { file: join(this.root, "backup.log") };
     this.backup = new Child("the backup", process.execPath, args, { env: this.#env, output });
+  }
+
+  async stopBackup(): Promise<void> {
+    this.backup?.signal("SIGTERM");
+    ok(await this.backup?.endsWithin(WAIT_LIMIT_MS), "the backup command must stop on SIGTERM");
   }
 
   call<T>(request: ShopRequest): Promise<T> {
@@ -197,8 +211,7 @@ async function undoWrongDelete(site: Deployment): Promise<void> {
     await site.call({ order: "after-the-mistake" });
     await site.nextBackup();
   });
-  site.backup?.signal("SIGTERM");
-  ok(await site.backup?.endsWithin(WAIT_LIMIT_MS), "the backup command must stop on SIGTERM");
+  await site.stopBackup();
   await site.shop?.kill();
 
   const { exitCode, stderr } = await site.restore("--before", before);
@@ -243,4 +256,54 @@ test("backups in a bucket survive crashes, replace a lost volume, and undo a wro
   );
   equal(new Set(keys.values()).size, keys.size, "two orders share an idempotency key");
   rmSync(site.root, { recursive: true, force: true });
+});
+
+async function moveAsPlanned(old: Deployment, current: Deployment): Promise<void> {
+  await old.startShop();
+  // With this interval, only the backup at SIGTERM can have the later orders.
+  old.startBackup("1h");
+  await old.whileOrdering(async () => {
+    await old.nextBackup();
+    await old.call({ order: "after-the-first-backup" });
+  });
+  await old.stopBackup();
+  await old.shop?.kill();
+  await current.startShop();
+  deepEqual(await current.orderIds(), [...old.acknowledged.keys(), "after-the-first-backup"].sort());
+  await current.until("the job of every order", async () => (await current.orderIds("paid = 0")).length === 0);
+}
+
+async function bootOldHost(old: Deployment, current: Deployment): Promise<void> {
+  await current.call({ order: "after-the-move" });
+  const expected = await current.orderIds();
+  current.startBackup();
+  await current.nextBackup();
+  await old.startShop();
+  await old.call({ order: "on-the-old-host" });
+  const warns = ({ backupLog }: Deployment): boolean => backupLog.includes("services with different data");
+  ok(!warns(current), "a move is no conflict");
+  old.startBackup();
+  await old.until("a warning on both hosts", () => warns(old) && warns(current));
+  await Promise.all([current.backup?.kill(), current.shop?.kill()]);
+  await old.whileOrdering(() => old.nextBackup());
+
+  current.replaceVolume();
+  const { exitCode, stderr } = await current.restore("--if-empty");
+  const [, before = "", ...others] = [...stderr.matchAll(/`--before (.*?)`/g)].map(([, id]) => id);
+  deepEqual([exitCode, others], [1, []], stderr);
+  equal((await current.restore("--before", before)).exitCode, 0);
+  await current.startShop();
+  deepEqual(await current.orderIds(), expected);
+}
+
+test("a planned move loses nothing, and the old host's return does not replace the new one's data", async (t) => {
+  const old = new Deployment();
+  const current = new Deployment(old.store);
+  const killBoth = () => Promise.all([old.kill(), current.kill()]);
+  t.after(killBoth);
+  await old.store.start();
+  await moveAsPlanned(old, current);
+  await bootOldHost(old, current);
+  await killBoth();
+  for (const { root } of [old, current]) rmSync(root, { recursive: true, force: true });
 });
