@@ -172,6 +172,24 @@ tests:
       - { eval_time: 41m, alertname: MosaikBackupsMissed, exp_alerts: [] }
       - { eval_time: 60m, alertname: MosaikBackupsMissed, exp_alerts: [] }
 
+  - name: two services write to one series, until a different member serves a backup without a conflict
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_group_online{network="shop",group="orders",instance="a"}', values: "1x20" }
+      - { series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}', values: "0+60x9 600x10" }
+      - { series: 'mosaik_group_backup_conflict_timestamp_seconds{network="shop",group="orders",instance="a"}', values: "_x5 300+60x4 600x10" }
+      - { series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="b"}', values: "0x14 900+60x5" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: MosaikBackupConflict, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: MosaikBackupConflict
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "A different service writes to the backups of orders"
+              description: "A restore now needs `--before`. The log of `mosaik backup` names the hosts: stop the wrong one's backups."
+      - { eval_time: 16m, alertname: MosaikBackupConflict, exp_alerts: [] }
+
   - name: the first continuous backup never succeeds
     interval: 1m
     input_series:

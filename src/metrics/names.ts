@@ -141,6 +141,11 @@ export const METRICS = {
     "group",
     "Interval of `mosaik backup --every`, once that command has reached this process.",
   ),
+  groupBackupConflict: gauge(
+    "group_backup_conflict_timestamp_seconds",
+    "group",
+    "Unix time of the last backup to a series that two services write to.",
+  ),
   groupCollections: gauge("group_collections_bytes", "group", "Memory used by the group's collections."),
   groupCollectionsMax: gauge(
     "group_collections_max_bytes",

@@ -9,7 +9,7 @@ import { type CliCall, EXIT } from "../cli-command.ts";
 import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
 import { isBucket, openDestination } from "../destination/open-destination.ts";
 import { countOf, durationMs } from "../settings.ts";
-import { DAY_MS } from "./names.ts";
+import { beforeOption, DAY_MS } from "./names.ts";
 import type { SeriesPoint } from "./point.ts";
 import { runRounds } from "./rounds.ts";
 import { SeriesWriter } from "./series-writer.ts";
@@ -49,11 +49,11 @@ export async function backUpSeries(
         mayCreateFolder = false;
       }
       if (isLast) await checkJoined(source, missing);
-      const { point, groups } = await writer.addPoint(source);
+      const { point, groups, hasConflict } = await writer.addPoint(source);
       missing = point?.missing ?? missing;
       if (point !== undefined) printPoint(call, point);
       const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
-      await reportStored(call, source, stored);
+      await reportStored(call, source, stored, hasConflict);
     });
     if (isLast) return;
     await writer.expire().catch((error: unknown) => {
@@ -82,6 +82,6 @@ function intervalMsOf(text: string): number {
 function printPoint({ output }: Call, { id, base, backup, completedAt, pages, missing }: SeriesPoint): void {
   const isFull = base === null;
   const storedBytes = pages.reduce((sum, one) => sum + (one?.bytes ?? 0), 0);
-  const text = `stored ${isFull ? "a full backup" : "an increment"} of ${backup.network} from ${backup.createdAt}, ${storedBytes} bytes`;
+  const text = `stored ${isFull ? "a full backup" : "an increment"} of ${backup.network} from ${backup.createdAt} (${beforeOption(id)}), ${storedBytes} bytes`;
   output.print({ point: id, isFull, storedBytes, completedAt, missing, ...backup }, text);
 }

@@ -61,10 +61,10 @@ async function checkConflict(series: SeriesReader, hasTime: boolean, output: Pic
   const { rivals } = findConflict(await readOutline(series));
   if (rivals.length === 0) return;
   const text = describeRivals(series.destination.label, rivals);
-  if (hasTime) return output.note(`mosaik: ${text}\nA time can select a backup of any of them, so check its host.`);
+  if (hasTime) return output.note(`mosaik: ${text}. A time can select a backup of any of them, so check its host.`);
   const fix = "Pass the `--before` of the one that you want. Nothing was changed";
   const histories = rivals.map(({ id, host }) => ({ host, before: id }));
-  throw new CliFailure(EXIT.no, "backup-conflict", `${text}\n${fix}`, { histories });
+  throw new CliFailure(EXIT.no, "backup-conflict", `${text}. ${fix}`, { histories });
 }
 
 async function warnOfEarlierPoints(

@@ -129,9 +129,9 @@ function createdUsOf({ incarnation }: Run): number {
 }
 
 export function describeRivals(label: string, rivals: readonly SeriesPoint[]): string {
-  const lines = rivals.map(({ id, host, backup, missing }) => {
-    const lacks = missing.length > 0 ? `, without ${missing.join(", ")}` : "";
-    return `  ${host ?? "an unknown host"}, last backup from ${backup.createdAt}${lacks}: ${beforeOption(id)}`;
+  const parts = rivals.map(({ id, host, backup, missing }) => {
+    const lacks = missing.length > 0 ? ` without ${missing.join(", ")}` : "";
+    return `${host ?? "an unknown host"}, last at ${backup.createdAt}${lacks} (${beforeOption(id)})`;
   });
-  return [`services with different data have written to ${label}:`, ...lines].join("\n");
+  return `services with different data have written to ${label}: ${parts.join("; ")}`;
 }

@@ -170,7 +170,7 @@ export class SeriesWriter {
     if (this.#hasConflict && (isFull || !hadConflict)) {
       const fix = "Stop the wrong service's backups, or give it its own destination";
       const effect = "Until only one has written for a day, a restore needs `--before`";
-      output.note(`mosaik: ${describeRivals(destination.label, rivals)}\n${fix}. ${effect}.`);
+      output.note(`mosaik: ${describeRivals(destination.label, rivals)}. ${fix}. ${effect}`);
     } else if (hadConflict && !this.#hasConflict)
       output.note(`mosaik: only this service writes to ${destination.label} now, so a restore takes its latest backup`);
   }

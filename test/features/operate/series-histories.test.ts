@@ -26,7 +26,7 @@ async function listRivals(shop: Shop): Promise<Record<string, string | undefined
   const { exitCode, text } = await shop.restore();
   equal(exitCode, 1, text);
   const rivals: Record<string, string | undefined> = {};
-  for (const [, host = "", before] of text.matchAll(/^ +(\w+), last backup .*`--before (.*)`/gm)) {
+  for (const [, host = "", before] of text.matchAll(/(\w+), last at .*?`--before (.*?)`/g)) {
     ok(!(host in rivals), text);
     rivals[host] = (await shop.restore(before)).orders;
   }

@@ -1,7 +1,7 @@
 // Continuous backups of a real node with an outbox, and `restore --if-empty`.
 import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -110,6 +110,22 @@ it("an idle service stores nothing, over its socket and over the network", async
     deepEqual([await round(), await round(), await round()], [[true, true], [true, false], undefined]);
     equal(shop.metric("interval"), intervalMs / 1_000);
   }
+});
+
+it("two services in one series both report the conflict, over the socket and over the network", async () => {
+  const [live, staging, series, plain] = [await start(), await start(), newFolder(), newFolder()];
+  const [local, remote] = [`--data-dir=${live.dataDir}`, `--at=${staging.at}`];
+  const reports = [];
+  for (const node of [local, remote, local, remote]) {
+    const { text } = await run(["backup", "--all", series, "--keep-days=1", "--network=shop", node]);
+    const { metric } = node === local ? live : staging;
+    reports.push([text.includes("different data"), metric("conflict_timestamp") === metric("timestamp")].join());
+  }
+  deepEqual(reports, ["false,false", "false,false", "true,true", "true,true"]);
+  const { exitCode, text } = await restoreIfEmpty(series, newFolder());
+  deepEqual([exitCode, text.includes(`; ${hostname()}, last at`)], [1, true], text);
+  await run(["backup", "--all", plain, local]);
+  match(readFileSync(join(plain, "manifest.json"), "utf8"), /"incarnation": "[0-9a-f]{64}"/);
 });
 
 it("a destination that fails leaves the time of the last backup alone, but reports the interval", async () => {

@@ -43,6 +43,8 @@ test("a series of 0.8.0 is continued with an increment", (context) =>
     const added = await backUp(folder, "--keep-days", "1");
     match(added.text, /^stored an increment/);
     deepEqual(await restore(folder), added.shipped);
+    deepEqual(await restore(folder, "--before", /`--before (.*?)`/.exec(added.text)?.[1] ?? ""), added.shipped);
+    deepEqual(await restore(folder, "--before", lostAt), shipped);
   }));
 
 test("an increment that 0.8.0 marked does not expire, and is restored with its idempotency keys", (context) =>
