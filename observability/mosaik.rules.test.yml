@@ -664,9 +664,9 @@ tests:
       - series: 'mosaik_problems{network="shop",instance="a",code="backup-unused",level="advisory"}'
         values: "1x6"
       - series: 'mosaik_problems{network="shop",group="bus",instance="a",code="version-delayed",level="advisory"}'
-        values: "1x2 stale"
+        values: "1x6"
       - series: 'mosaik_problems{network="shop",group="bus",instance="b",code="observer-outdated",level="advisory"}'
-        values: "_x3 1x3"
+        values: "1x6"
     alert_rule_test:
       - { eval_time: 1m, alertname: MosaikBackupUnused, exp_alerts: [] }
       - eval_time: 3m
@@ -683,7 +683,15 @@ tests:
           - exp_labels: { network: shop, group: bus, severity: warning }
             exp_annotations:
               summary: "An observer of bus needs an upgrade"
-              description: "It delays a version switch, or gets no more changes. `mosaik status` names the observer to upgrade."
+              description: "It gets no more changes. `mosaik status` names the observer to upgrade."
+      - { eval_time: 4m, alertname: MosaikVersionDelayed, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikVersionDelayed
+        exp_alerts:
+          - exp_labels: { network: shop, group: bus, severity: warning }
+            exp_annotations:
+              summary: "An observer has kept bus at its old version for a day"
+              description: "The group keeps working. `mosaik status` names the observer to upgrade."
 
   - name: an outbox that fills up
     interval: 1m
