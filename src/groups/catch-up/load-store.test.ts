@@ -46,7 +46,7 @@ it("a store that cannot be read is closed, so that it can be opened again", asyn
   await rejects(storage.append([]), { code: "closed" });
 });
 
-it("while a large snapshot is read others have their turn, among its sessions and among its chunks", async () => {
+it("loading a large snapshot yields to the event loop between sessions and between chunks", async () => {
   const world = new VirtualWorld({ seed: 1 });
   const env = world.env("ada");
   await world.run(async () => {

@@ -153,7 +153,7 @@ describe("a member that fetches the log", () => {
     equal(bench.fetcher.distance, 1);
   });
 
-  play("stays with a source whose answer takes its time on a slow line", async (bench) => {
+  play("keeps its source while a reply is still arriving over a slow link", async (bench) => {
     const [bob, cyd] = [bench.add("bob"), bench.add("cyd")];
     for (const source of [bob, cyd]) {
       source.answer = () => undefined;
@@ -167,7 +167,7 @@ describe("a member that fetches the log", () => {
     deepEqual([bob.asked.length + cyd.asked.length, bench.fetcher.counts.left], [1, 0]);
   });
 
-  play("asks a reader before the leader, and the leader if there is nobody else", async (bench) => {
+  play("prefers a learner to the leader, which is the last resort", async (bench) => {
     const leader = bench.add("leader");
     const reader = bench.add("reader", { role: "non-voter", distance: 1 });
     bench.leader = leader.peer;
@@ -180,24 +180,27 @@ describe("a member that fetches the log", () => {
     deepEqual([bench.commit, bench.fetcher.source, bench.fetcher.distance], [20, leader.peer, 1]);
   });
 
-  play("asks nobody who is farther from the voters than itself: it would ask itself, over others", async (bench) => {
-    const voter = bench.add("voter");
-    const child = bench.add("child", { role: "non-voter", distance: 2 });
-    bench.fetcher.update(true);
-    await bench.sleep(1_000);
-    voter.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
-    voter.status = { ...voter.status, index: 20 };
-    // Within a second, that member learns that we have no source, and reports the same.
-    bench.isIdle = true;
-    bench.sources.splice(0, 1);
-    bench.fetcher.update(true);
-    await bench.sleep(900);
-    child.status = { ...child.status, distance: DISTANCE_MAX };
-    await bench.sleep(5_000);
-    equal(child.asked.length, 0);
-  });
+  play(
+    "never fetches from a member that is farther from the voters, because that could form a cycle",
+    async (bench) => {
+      const voter = bench.add("voter");
+      const child = bench.add("child", { role: "non-voter", distance: 2 });
+      bench.fetcher.update(true);
+      await bench.sleep(1_000);
+      voter.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
+      voter.status = { ...voter.status, index: 20 };
+      // Within a second, that member learns that we have no source, and reports the same.
+      bench.isIdle = true;
+      bench.sources.splice(0, 1);
+      bench.fetcher.update(true);
+      await bench.sleep(900);
+      child.status = { ...child.status, distance: DISTANCE_MAX };
+      await bench.sleep(5_000);
+      equal(child.asked.length, 0);
+    },
+  );
 
-  play("goes elsewhere when there is no room, and does not ask there again soon", async (bench) => {
+  play("tries a different source if one is at capacity, and backs off from that one", async (bench) => {
     const full = ["bob", "cyd"].map((name) => bench.add(name));
     for (const source of full) source.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
     const reader = bench.add("reader", { role: "non-voter", distance: 1 });
@@ -211,7 +214,7 @@ describe("a member that fetches the log", () => {
     equal(bench.fetcher.counts.refused, 2);
   });
 
-  play("asks again in its time when nobody has room", async (bench) => {
+  play("retries at a limited rate while all sources are at capacity", async (bench) => {
     const full = ["bob", "cyd"].map((name) => bench.add(name));
     for (const source of full) source.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
     bench.fetcher.update(true);
@@ -223,7 +226,7 @@ describe("a member that fetches the log", () => {
     equal(bench.commit, 10);
   });
 
-  play("leaves a source that dies, and one that is silent while another has more", async (bench) => {
+  play("drops a source that dies, or that is unresponsive while another has more entries", async (bench) => {
     const [bob, cyd] = ["bob", "cyd"].map((name) => bench.add(name)) as [Source, Source];
     bench.fetcher.update(true);
     await bench.sleep(100);
@@ -285,7 +288,7 @@ describe("a member that fetches the log", () => {
     "nothing new": ({ after, commit }) => ({ type: "entries", incarnation: BOUND, prev: after, entries: [], commit }),
   };
   for (const [title, lie] of Object.entries(lies)) {
-    play(`ends the connection with one that tells of ${title}, and asks it no more`, async (bench) => {
+    play(`disconnects a source that sends ${title}, and never uses it again`, async (bench) => {
       const liar = bench.add("liar");
       bench.fetcher.update(true);
       await bench.sleep(100);
@@ -304,7 +307,7 @@ describe("a member that fetches the log", () => {
     });
   }
 
-  play("learns how much is committed of what it holds already", async (bench) => {
+  play("learns the commit index of entries that it already has", async (bench) => {
     const source = bench.add("bob");
     bench.commit = 2;
     bench.uncommitted = 5;
@@ -316,7 +319,7 @@ describe("a member that fetches the log", () => {
     deepEqual([bench.lies, bench.commit, bench.fetcher.source], [[], 4, source.peer]);
   });
 
-  play("takes no other history of what it knows to be committed", async (bench) => {
+  play("rejects entries that conflict with its committed log", async (bench) => {
     const liar = bench.add("liar");
     bench.fetcher.update(true);
     // Its log went on while the answer was on its way.
@@ -352,7 +355,7 @@ describe("a member that serves the log", () => {
     }
   }
 
-  it("says nothing of a place that is not committed, until it is", () => {
+  it("delays its reply until the requested index is committed", () => {
     const log = { commit: 5, begin: 0, snapshot: 0, termAt: () => 1, read: (after: Index) => entriesFrom(after, 9) };
     const server = new LogServer({
       incarnation: BOUND,
@@ -369,7 +372,7 @@ describe("a member that serves the log", () => {
     deepEqual(bob.got, ["entries"]);
   });
 
-  it("feeds so many at a time, refuses the others, and has room again when some are gone", () => {
+  it("limits concurrent fetchers, and frees the slots of those that disconnect or go idle", () => {
     let nowUs = 0;
     let fetchersMax = 2;
     const server = new LogServer({

@@ -159,11 +159,11 @@ function play(title: string, run: (bench: Bench) => Promise<void>): void {
   });
 }
 
-describe("a snapshot on its way in", () => {
+describe("an incoming snapshot", () => {
   const data = dataOf();
   const count = chunksOf(data.length);
 
-  play("comes from all who hold it, but not from the leader", async (bench) => {
+  play("is fetched from all members that have it, except the leader", async (bench) => {
     const [bob, cyd, dan] = ["bob", "cyd", "dan"].map((name) => bench.add(name, data)) as [Source, Source, Source];
     bench.leader = dan.peer;
     bench.fetcher.want(64);
@@ -195,7 +195,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(small));
   });
 
-  play("is asked for further while a chunk is decoded", async (bench) => {
+  play("keeps downloading while a chunk is decoded", async (bench) => {
     const pieces = Array.from({ length: 200_000 }, (_, i) => i);
     const small = dataOf("", 5, 1, pieces);
     ok(chunksOf(small.length) > 2);
@@ -225,7 +225,7 @@ describe("a snapshot on its way in", () => {
     equal(cyd.served.length, count);
   });
 
-  play("is asked for again while nobody has it, and no longer when it is not needed", async (bench) => {
+  play("is requested repeatedly while no member has it, until it is no longer needed", async (bench) => {
     const bob = bench.add("bob");
     bench.fetcher.want(64);
     await bench.sleep(5_000);
@@ -236,7 +236,7 @@ describe("a snapshot on its way in", () => {
     deepEqual([bench.fetcher.isBusy, bench.fetched.length], [false, 0]);
   });
 
-  play("is another one than a liar spoke of, as soon as somebody else says what is needed", async (bench) => {
+  play("is fetched once a valid index replaces a bogus one", async (bench) => {
     const bob = bench.add("bob", data);
     // A real member does not offer a snapshot that is too old.
     bob.isRealistic = true;
@@ -248,7 +248,7 @@ describe("a snapshot on its way in", () => {
     equal(bench.fetched.length, 1);
   });
 
-  play("comes once, however slow the line, while bytes of it come", async (bench) => {
+  play("is not requested again while its bytes are still arriving over a slow link", async (bench) => {
     const bob = bench.add("bob", data);
     const answer = bob.send.bind(bob);
     bob.send = (frame) => {
@@ -265,7 +265,7 @@ describe("a snapshot on its way in", () => {
     equal(bench.fetcher.counts.replaced, 0);
   });
 
-  play("goes on with others when a source falls silent, dies, or has it no more", async (bench) => {
+  play("continues from other sources if one is unresponsive, dies, or no longer has it", async (bench) => {
     const [bob, cyd, dan, eve] = ["bob", "cyd", "dan", "eve"].map((name) => bench.add(name, data)) as Source[] as [
       Source,
       Source,
@@ -288,7 +288,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(data));
   });
 
-  play("goes on where it was when its only source comes back, and asks for no chunk twice", async (bench) => {
+  play("resumes when its only source returns, and no chunk is fetched twice", async (bench) => {
     const bob = bench.add("bob", data);
     const all = bob.answer;
     bob.answer = (chunk) => {
@@ -305,7 +305,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(data));
   });
 
-  play("is not what one says whose chunks are not what it said", async (bench) => {
+  play("is fetched elsewhere if a source's chunks do not match its offer", async (bench) => {
     const bob = bench.add("bob", data);
     const cyd = bench.add("cyd", data);
     const honest = bob.answer;
@@ -318,7 +318,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(data));
   });
 
-  play("is what most say", async (bench) => {
+  play("is the one that most sources offer", async (bench) => {
     bench.add("mallory", dataOf("evil"));
     bench.add("bob", data);
     bench.add("cyd", data);
@@ -327,7 +327,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(data));
   });
 
-  play("is what the leader says if as many say something else", async (bench) => {
+  play("is the one that the leader offers if there is a tie", async (bench) => {
     bench.add("mallory", dataOf("evil"));
     bench.leader = bench.add("bob", data).peer;
     bench.fetcher.want(64);
@@ -335,7 +335,7 @@ describe("a snapshot on its way in", () => {
     equal(await bench.installed(), hashText(data));
   });
 
-  play("that makes no sense is refused, and another taken", async (bench) => {
+  play("is rejected if it is invalid, and a different one is fetched", async (bench) => {
     const nonsense = [Uint8Array.of(1, 2, 3, 4, 5), data.slice(0, -3), dataOf("y", 65), dataOf("z", 5, 2)];
     const liars = nonsense.map((bytes, i) => bench.add(`liar ${i}`, bytes));
     bench.fetcher.want(64);

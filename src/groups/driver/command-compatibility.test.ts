@@ -35,8 +35,8 @@ function backAgain(before: Support | undefined): CommandCompatibility {
   });
 }
 
-describe("a member that is back, and has not said yet what it can apply", () => {
-  it("is waited for, and counts by what it said before if there is no more time", () => {
+describe("a member that has reconnected but not yet announced its commands", () => {
+  it("is not reported as lacking a command that it supported before, even when time runs out", () => {
     const compatibility = backAgain(NEW);
     for (const isLate of [false, true]) equal(compatibility.supportOf(["scale"], isLate), "waiting");
   });

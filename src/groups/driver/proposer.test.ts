@@ -163,7 +163,7 @@ const codeOf = (call: Call): Promise<unknown> =>
     (error: MosaikError) => `${error.code} ${error.outcome}`,
   );
 
-describe("a node's commands on their way", () => {
+describe("a node's pending commands", () => {
   it("open a session first, once, and are sent in call order", async () => {
     const bench = new Bench();
     const calls = [bench.call(), bench.call(), bench.call()];
@@ -183,7 +183,7 @@ describe("a node's commands on their way", () => {
     equal(bench.proposer.pending, 0);
   });
 
-  it("nothing is put into a link that is full, however long it stays so, and nothing is sent twice for that", () => {
+  it("are held back while the link is full, and are then sent only once", () => {
     const bench = new Bench();
     const calls = Array.from({ length: 15 }, () => bench.call("value", { bytes: 1024 * 1024 }));
     const leader = bench.lead();
@@ -214,7 +214,7 @@ describe("a node's commands on their way", () => {
     deepEqual(leader.opened, []);
   });
 
-  it("what is not applied is sent again over another route, with the same numbers", async () => {
+  it("are resent with the same numbers when the route changes, unless they were applied", async () => {
     const bench = new Bench();
     const calls = [bench.call(), bench.call(), bench.call()];
     const ada = bench.lead();
@@ -233,7 +233,7 @@ describe("a node's commands on their way", () => {
     await Promise.all([...calls, late].map(({ done }) => done));
   });
 
-  it("the opening is asked for again over another route", () => {
+  it("request their session again when the route changes", () => {
     const bench = new Bench();
     bench.call();
     const [ada, bob] = [new Leader(), new Leader()];
@@ -242,7 +242,7 @@ describe("a node's commands on their way", () => {
     deepEqual([ada.opened, bob.opened], [[KEY], [KEY]]);
   });
 
-  it("a leader that lacks an earlier number gets all from there on", () => {
+  it("are resent from the first number that the leader lacks", () => {
     const bench = new Bench();
     const leader = bench.lead();
     for (let i = 0; i < 4; i++) bench.call();
@@ -257,7 +257,7 @@ describe("a node's commands on their way", () => {
     deepEqual(leader.numbers, [1, 2, 3, 4, 3, 4], "another session's, and one that is not known there yet");
   });
 
-  it("what a leader seems to have dropped is sent again after a second without progress", () => {
+  it("are resent after a second without progress", () => {
     const bench = new Bench();
     const leader = bench.lead();
     bench.call();
@@ -323,7 +323,7 @@ describe("frames", () => {
 });
 
 describe("the end of a session", () => {
-  it("what was not applied is sent in another one, in call order; what was given up is not", async () => {
+  it("moves unapplied commands to a new session in call order, except abandoned ones", async () => {
     const bench = new Bench();
     const leader = bench.lead();
     const applied = bench.call();
@@ -360,7 +360,7 @@ describe("the end of a session", () => {
     deepEqual(leader.numbers, [1, 2, 3]);
   });
 
-  it("a snapshot says what was applied without its result, and what is still to come", async () => {
+  it("a snapshot settles the commands that it covers without their results, and leaves the others pending", async () => {
     const bench = new Bench();
     bench.lead();
     const calls = [bench.call(), bench.call(), bench.call()];
@@ -382,7 +382,7 @@ describe("the end of a session", () => {
     equal((await calls[2]?.done)?.position, 100);
   });
 
-  it("a snapshot may hold the opening that we wait for", () => {
+  it("a requested session may arrive in a snapshot", () => {
     const bench = new Bench();
     bench.call();
     const leader = new Leader();
@@ -409,7 +409,7 @@ describe("the end of a session", () => {
     equal((await unsent.done).position, 6);
   });
 
-  it("what was given up and applied is remembered for its receipt", async () => {
+  it("the receipt of an abandoned command yields its outcome once it is applied", async () => {
     const bench = new Bench();
     bench.lead();
     const call = bench.call("slow", { deadlineUs: 100 });
@@ -424,7 +424,7 @@ describe("the end of a session", () => {
       throws(() => decodeReceipt(wrong), { code: "bad-option" });
   });
 
-  it("is asked for when the node closes, and a session may be wanted for its own sake", () => {
+  it("is requested when the node closes, even if the session never had a command", () => {
     const bench = new Bench();
     const leader = new Leader();
     bench.proposer.setRoute(leader);
@@ -482,7 +482,7 @@ describe("a call ends", () => {
     equal(bench.proposer.pending, 0);
   });
 
-  it("what was never sent and given up takes no number", async () => {
+  it("a command that is abandoned before it is sent uses no sequence number", async () => {
     const bench = new Bench();
     const first = bench.call("first", { deadlineUs: 100 });
     const second = bench.call("second");
@@ -495,7 +495,7 @@ describe("a call ends", () => {
     await second.done;
   });
 
-  it("by its caller: before and after it was sent, and once", async () => {
+  it("only once when its caller aborts, before or after it was sent", async () => {
     const bench = new Bench();
     const unsent = bench.call();
     const reason = new Error("changed my mind");
@@ -515,7 +515,7 @@ describe("a call ends", () => {
     equal(bench.proposer.pending, 0);
   });
 
-  it("with the group: `closed` before it was sent, `outcome-unknown` after; later calls at once", async () => {
+  it("when the group closes: `closed` if it was not sent, otherwise `outcome-unknown`; later calls fail immediately", async () => {
     const bench = new Bench();
     const sent = bench.call();
     bench.lead();
@@ -527,7 +527,7 @@ describe("a call ends", () => {
     await rejects(bench.call().done, { code: "closed", outcome: "not-applied" });
   });
 
-  it("with the machine: all of them, and later ones at once", async () => {
+  it("when the state machine fails, and later ones fail immediately", async () => {
     const bench = new Bench();
     const sent = bench.call();
     bench.lead();
@@ -547,7 +547,7 @@ describe("a call ends", () => {
 });
 
 describe("the window", () => {
-  it("refuses what is too much, with the values, and takes more when some are applied", async () => {
+  it("rejects commands with their values when it is full, and accepts more once some are applied", async () => {
     const bench = new Bench();
     bench.lead();
     for (let i = 0; i < LIMITS.windowEntriesMax; i++) bench.call(i, { bytes: 1 });
@@ -560,7 +560,7 @@ describe("the window", () => {
     equal(bench.proposer.pending, LIMITS.windowEntriesMax);
   });
 
-  it("counts bytes, of what waits and what is sent, and gives them back however a call ends", async () => {
+  it("counts the bytes of queued and sent calls, and frees them however a call ends", async () => {
     const bench = new Bench();
     const bytes = LIMITS.windowBytesMax / 4;
     const fill = (): Call[] => [0, 1, 2, 3].map(() => bench.call("large", { bytes, deadlineUs: 100 }));
@@ -590,7 +590,7 @@ describe("the window", () => {
   });
 });
 
-describe("whatever happens", () => {
+describe("under random events", () => {
   const step = fc.oneof(
     fc.constantFrom("call", "call", "call", "route", "no route", "tick", "second", "session"),
     record("applied"),
@@ -653,7 +653,7 @@ describe("whatever happens", () => {
     );
   });
 
-  it("each call ends exactly once, whatever sessions come to an end, and while whom", () => {
+  it("each call ends exactly once, whenever its session ends", () => {
     const actions = ["call", "call", "call", "route", "pump", "tick", "open", "apply", "end", "lacks"] as const;
     const action = fc.oneof(fc.constantFrom(...actions), fc.constantFrom("refuse", "forget", "no route", "give up"));
     const drawn = fc.array(fc.nat(9), { maxLength: 200 });

@@ -105,7 +105,7 @@ test("a vote is never sent after its write failed, even if the failure handler d
   deepEqual(bench.sent, [], "nor does any later one");
 });
 
-test("a disk without room keeps one answer for each who asks, however often, and it leaves once the term is on disk", async () => {
+test("while the disk is full, only the latest reply to each peer is queued, and it is sent once the term is durable", async () => {
   let hasRoom = false;
   const written: StorageWrite[] = [];
   const bench = new Bench(async (change) => {
@@ -128,7 +128,7 @@ test("a disk without room keeps one answer for each who asks, however often, and
   ]);
 });
 
-test("nor do elections that come and go meanwhile; a vote for which there was no room in its term is never sent", async () => {
+test("replies do not pile up over many elections while the disk is full, and superseded votes are never sent", async () => {
   let hasRoom = false;
   const written: StorageWrite[] = [];
   const bench = new Bench(async (change) => {

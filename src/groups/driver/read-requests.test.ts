@@ -39,7 +39,7 @@ class Bench {
 }
 
 describe("strong reads", () => {
-  it("those of one turn share a request, a later one has its own", async () => {
+  it("share a request only within one event-loop tick", async () => {
     const bench = new Bench();
     bench.route();
     const first = [bench.read(), bench.read(), bench.read()];
@@ -72,7 +72,7 @@ describe("strong reads", () => {
     equal(bench.reads.pending, 0);
   });
 
-  it("what was confirmed in a log that another one replaced is asked again, and waits for the other replica", async () => {
+  it("are confirmed again if the log is replaced, and wait for the new replica", async () => {
     const bench = new Bench();
     bench.route();
     const { done } = bench.read();
@@ -94,7 +94,7 @@ describe("strong reads", () => {
     await done;
   });
 
-  it("another route asks again, and the old answer confirms nothing", async () => {
+  it("are requested again when the route changes, and ignore the old reply", async () => {
     const bench = new Bench();
     bench.route();
     const { done } = bench.read();
@@ -148,7 +148,7 @@ describe("strong reads", () => {
     equal(bench.reads.pending, 0);
   });
 
-  it("can be taken back in each state, once", async () => {
+  it("can be cancelled once, at any stage", async () => {
     const bench = new Bench();
     const gathering = bench.read();
     equal(bench.reads.remove(gathering.waiter), true);

@@ -127,7 +127,7 @@ function entries(term: number, ...indexes: readonly Index[]): Entry[] {
 
 const term = (number: number) => ({ term: number, votedFor: ADA });
 
-test("what gathers while the disk is busy is one write, cut as its parts would have been", async () => {
+test("writes that queue up behind a busy disk are merged into one, including their truncations", async () => {
   const bench = new Bench();
   bench.hold();
   bench.write({ entries: entries(1, 1) });
@@ -139,7 +139,7 @@ test("what gathers while the disk is busy is one write, cut as its parts would h
   deepEqual(bench.done, ["entries 1/1", "cut 3 entries 2/1 3/2 4/2"]);
 });
 
-test("entries never come before the term that they are of", async () => {
+test("entries are never written before their term", async () => {
   const bench = new Bench();
   bench.hold();
   bench.write({ hardState: term(2), entries: entries(2, 1) });
@@ -156,7 +156,7 @@ test("entries never come before the term that they are of", async () => {
   deepEqual(bench.done.slice(2), ["term 3", "entries 2/3"]);
 });
 
-test("entries that find no room are kept, in order, and votes pass", async () => {
+test("entries stay queued in order while the disk is full, and votes overtake them", async () => {
   const bench = new Bench();
   bench.room = "terms";
   bench.write({ entries: entries(1, 1) }, "one");
@@ -180,7 +180,7 @@ test("entries that find no room are kept, in order, and votes pass", async () =>
   equal(bench.timers, 0);
 });
 
-test("a vote that found no room never comes after a later one, which speaks for both", async () => {
+test("a vote that waits for disk space is superseded by a later one, whose write completes both", async () => {
   const bench = new Bench();
   bench.room = "nothing";
   bench.write({ hardState: term(2) }, "two");
@@ -194,7 +194,7 @@ test("a vote that found no room never comes after a later one, which speaks for 
   deepEqual(bench.news, ["full", "room", "two votes", "three votes", "two", "three"]);
 });
 
-test("terms that come and go while there is no room wait together, and cost one attempt at a time", async () => {
+test("term changes are coalesced while the disk is full, so each retry is a single write", async () => {
   const bench = new Bench();
   bench.room = "terms";
   bench.write({ entries: entries(1, 1) });
@@ -223,7 +223,7 @@ test("terms that come and go while there is no room wait together, and cost one 
   deepEqual(bench.done, ["term 1000", "entries 1/1"]);
 });
 
-test("what joins others while they are written is not durable with them", async () => {
+test("a term that is queued during a write is not reported as durable by that write", async () => {
   const bench = new Bench();
   bench.room = "nothing";
   bench.write({ hardState: term(2) }, "two");
@@ -243,7 +243,7 @@ test("what joins others while they are written is not durable with them", async 
   deepEqual(bench.news.slice(5), ["room", "three votes", "four votes", "three", "four"]);
 });
 
-test("nothing is written after a term that failed", async () => {
+test("nothing is written after the write of a term has failed", async () => {
   const bench = new Bench();
   const broken = new Error("EIO");
   bench.failure = broken;
@@ -255,7 +255,7 @@ test("nothing is written after a term that failed", async () => {
   deepEqual(bench.done, []);
 });
 
-test("what waits for room need not be written before a snapshot that replaces it", async () => {
+test("a snapshot discards the entries that it replaces if they are still waiting for disk space", async () => {
   const bench = new Bench();
   bench.room = "terms";
   bench.write({ entries: entries(1, 1, 2) }, "one");
@@ -271,7 +271,7 @@ test("what waits for room need not be written before a snapshot that replaces it
   deepEqual(bench.done, ["install of 9", "entries 10/2"]);
 });
 
-test("what waits for room is given up when the writer stops", async () => {
+test("writes that wait for disk space fail when the writer stops", async () => {
   const bench = new Bench();
   bench.room = "nothing";
   const waiting = [bench.write({ hardState: term(2) }), bench.write({ entries: entries(2, 1) }), bench.writer.prune(1)];
@@ -290,7 +290,7 @@ test("any other failure is passed to all waiters", async () => {
   deepEqual(bench.done, []);
 });
 
-test("nor before one that came, and found no room, while they waited for another", async () => {
+test("entries wait for their own term if its write hits a full disk behind an earlier write", async () => {
   const bench = new Bench();
   bench.hold();
   bench.write({ hardState: term(5), entries: entries(5, 1) });
@@ -324,7 +324,7 @@ test("a term written when disk space returns is not reported as durable with the
   deepEqual(bench.news.slice(4).sort(), ["fourth", "fourth votes", "room", "third"]);
 });
 
-test("an idle store is looked at, again and again; one that refuses is tried until it is well", async () => {
+test("an idle store is probed periodically, and a failed probe is retried until it succeeds", async () => {
   const bench = new Bench();
   await bench.look();
   bench.room = "nothing";

@@ -58,25 +58,25 @@ function setUp(agreed: Support, expected?: number, support: CommandSupport = [pe
 const connectionWith = (machine: Support | undefined): MemberConnection =>
   ({ peer: peer("bob"), machine }) as MemberConnection;
 
-describe("commands on their way into a leader's log", () => {
+describe("commands that a leader receives", () => {
   for (const from of ["its own node", "a member"] as const) {
     const give = ({ check }: ReturnType<typeof setUp>, batches: readonly NumberedBatch[]) =>
       from === "a member" ? check.fromPeer(connectionWith(own), SESSION, batches) : check.fromSelf(SESSION, batches);
-    it(`of ${from} are taken as far as all members can apply them; there the session ends`, () => {
+    it(`from ${from} are accepted up to the first one that a member cannot apply, which ends the session`, () => {
       const at = setUp(dropped);
       const answer = give(at, [batch(1, { add: 1 }), batch(2, { add: 2 }, { scale: 3 }), batch(3, { add: 4 })]);
       deepEqual(answer, { type: "commands-unsupported", session: SESSION, number: 2, members: [peer("bob")] });
       deepEqual([at.taken, at.ended], [[1], [SESSION]]);
     });
 
-    it(`of ${from} are taken if all can be applied`, () => {
+    it(`from ${from} are accepted if all can be applied`, () => {
       const at = setUp(own);
       equal(give(at, [batch(1, { scale: 3 })]), undefined);
       deepEqual([at.taken, at.ended], [[1], []]);
     });
 
     for (const support of ["waiting", "agreed"] as const) {
-      it(`of ${from} that no member lacks (${support}) are agreed on, and sent again with all after them`, () => {
+      it(`from ${from} that no member lacks (${support}) trigger an agreement, and must be resent with all later ones`, () => {
         const at = setUp(dropped, undefined, support);
         const answer = give(at, [batch(1, { add: 1 }), batch(2, { scale: 3 }), batch(3, { add: 4 })]);
         deepEqual(answer, { type: "commands-refused", session: SESSION, expected: 2 });
@@ -84,7 +84,7 @@ describe("commands on their way into a leader's log", () => {
       });
     }
 
-    it(`of ${from} that come out of order end no session`, () => {
+    it(`from ${from} end no session if they arrive out of order`, () => {
       const at = setUp(dropped, 1);
       const answer = give(at, [batch(2, { scale: 3 })]);
       deepEqual(answer, { type: "commands-refused", session: SESSION, expected: 1 });

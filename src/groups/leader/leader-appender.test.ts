@@ -125,7 +125,7 @@ class Bench {
 }
 
 describe("a leader opens its incarnation", () => {
-  it("when all voters hold the genesis; serves when all held that too, and the log says so", () => {
+  it("once all voters have the genesis, and serves once the log records that they all have the open entry", () => {
     const bench = new Bench();
     const leader = bench.elect();
     const kinds = (): number[] => bench.take(leader).map(({ kind }) => kind);
@@ -151,7 +151,7 @@ describe("a leader opens its incarnation", () => {
     deepEqual(kinds(), []);
   });
 
-  it("a lone one at the first need", () => {
+  it("on first use if it is the only member", () => {
     const bench = new Bench();
     const leader = bench.elect();
     leader.updateServing({ commit: 1, voters: 1, isLone: true, holders: () => 1 });
@@ -199,7 +199,7 @@ describe("a leader opens its incarnation", () => {
     );
   });
 
-  it("a member cannot fill its memory with openings, before it serves or after", () => {
+  it("session requests use bounded memory, both before and after it starts serving", () => {
     const bench = new Bench();
     const leader = bench.elect();
     for (let i = 0; i < 10; i++) leader.openSession(key(`early ${i}`), OWNER);
@@ -211,7 +211,7 @@ describe("a leader opens its incarnation", () => {
 });
 
 describe("a leader ends sessions", () => {
-  it("with an entry, after what it took before, and takes nothing more of them", () => {
+  it("with an entry that follows their accepted batches, and rejects later batches", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -252,7 +252,7 @@ describe("a leader ends sessions", () => {
     );
   });
 
-  it("ten thousand and one: the one whose owner is away longest is evicted, and none if all owners are reachable", () => {
+  it("at the limit, evicts the session whose owner has been away longest, and none if all owners are reachable", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -293,7 +293,7 @@ describe("an overloaded leader", () => {
   const big = (number: number): NumberedBatch => ({ number, ...batchOf([new Uint8Array(LIMITS.commandBytesMax)]) });
   const several = Array.from({ length: 5 }, (_, i) => `flood ${i}`);
 
-  it("is fair: who has little is taken, and appended in turn, however much others send", () => {
+  it("accepts a quiet session's batches during a flood, and appends round-robin", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -378,7 +378,7 @@ describe("a leader appends batches", () => {
     deepEqual([bench.numbers(ada), bench.numbers(bob)], [[1, 2], [1]]);
   });
 
-  it("what comes in one turn is one entry for each session, up to its bounds", () => {
+  it("merges the batches of one tick into one entry per session, within the size limits", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -499,7 +499,7 @@ describe("an agreement on versions", () => {
   const support = (version: number, ...commands: readonly string[]) => ({ format: 1, version, commands });
   const kinds = (entries: readonly Entry[]): number[] => entries.map(({ kind }) => kind);
 
-  it("that drops a command lets go of what waits, which was checked by the one before", () => {
+  it("discards queued batches if it drops a command, because they were checked against the previous agreement", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -516,7 +516,7 @@ describe("an agreement on versions", () => {
     deepEqual(bench.numbers(session), [1, 2, 3]);
   });
 
-  it("that only adds one keeps it, behind the entry", () => {
+  it("keeps queued batches if it only adds a command, and appends them after its entry", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);

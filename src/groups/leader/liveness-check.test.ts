@@ -31,12 +31,12 @@ function answerTo(change: MembershipChange, there: readonly MemberId[]): string 
   return call.ask(1, change);
 }
 
-test("a fourth voter comes only while all are there: one that died a moment ago would leave no other to lose", () => {
+test("a fourth voter is added only if all voters respond, because an undetected crash would leave no fault tolerance", () => {
   const change = { type: "add", member: DAN, newcomer: DAN, voters: [ADA, BOB, CYD, DAN] } as const;
   deepEqual([answerTo(change, [CYD, DAN]), answerTo(change, [BOB, CYD, DAN])], ["asked", "there"]);
 });
 
-test("a third voter comes if a majority with it is there", () => {
+test("a third voter is added once a majority that includes it responds", () => {
   const change = { type: "add", member: CYD, newcomer: CYD, voters: [ADA, BOB, CYD] } as const;
   deepEqual([answerTo(change, [BOB]), answerTo(change, [CYD])], ["asked", "there"]);
 });

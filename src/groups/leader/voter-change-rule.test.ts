@@ -113,7 +113,7 @@ describe("the voters of a group", () => {
     });
   }
 
-  it("an odd number, within the most and the members", () => {
+  it("target the largest odd number that the maximum and the member count allow", () => {
     deepEqual(
       [0, 1, 2, 3, 4, 5, 6, 9].map((members) => votersTarget(members, 5)),
       [0, 1, 1, 3, 3, 5, 5, 5],

@@ -66,7 +66,7 @@ const removalOf = (voter: MemberId) => ({ type: "remove", member: voter, newcome
 const dan = member("dan");
 const eve = member("eve");
 
-describe("a leader looks after its voters", () => {
+describe("a leader that manages its voters", () => {
   it("promotes learners that were reachable long enough, when two complete the next odd number", () => {
     const others = [...view({}).others, seen("dan"), seen("eve")];
     const [first] = [dan, eve].sort();
@@ -160,7 +160,7 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ progress: quiet, others })), undefined);
   });
 
-  it("a voter that lost its store is removed for its own new one, which then follows: never two votes for a peer", () => {
+  it("removes a voter that lost its store before it adds the new store, so that no peer has two votes", () => {
     const others = [seen("bob", { role: "voter" }), seen("cyd", {}, "another")];
     const change = new VoterManager({ ...TIMING, promoteAfterTicks: 0 }, new Map()).tick(1, view({ others }));
     deepEqual([change?.type, change?.member], ["remove", cyd]);
@@ -173,7 +173,7 @@ describe("a leader looks after its voters", () => {
     equal(new Set(next?.voters.map(peerOf)).size, 3);
   });
 
-  it("a store that is lost counts for no majority, though it answered a moment ago: a silent voter is not removed beside it", () => {
+  it("does not count a lost store towards the majority that is needed to remove an unresponsive voter", () => {
     // Members are checked in order of arrival.
     const [one, two] = ["bob", "cyd"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
     const others = [seen(one, { role: "voter" }), seen(two, { role: "non-voter" }, "another store")];
@@ -185,14 +185,14 @@ describe("a leader looks after its voters", () => {
     deepEqual(change, [4, `remove ${short(member(two))}`]);
   });
 
-  it("a voter that restarts, and whose store is not open yet, is no dead one", () => {
+  it("does not treat a restarting voter as dead while its store is opening", () => {
     const others = [seen("bob", { role: "voter" }), seen("dan")];
     const isOpening = { storeId: NO_STORE, incarnation: undefined, role: "free" } as const;
     const given = view({ progress: [follower(bob), follower(cyd, 10)], others: [...others, seen("cyd", isOpening)] });
     equal(firstChange(new VoterManager(TIMING, new Map()), given), undefined);
   });
 
-  it("lets go of those who ask, first", () => {
+  it("immediately removes a voter that asks to leave", () => {
     const others = [seen("bob", { role: "voter", isLeaving: true }), seen("cyd", { role: "voter" })];
     deepEqual(firstChange(new VoterManager(TIMING, new Map()), view({ others })), [1, `remove ${short(bob)}`]);
   });
@@ -287,7 +287,7 @@ describe("a leader knows for whom a vote is vacant", () => {
   });
 });
 
-describe("a leader removes a voter that an operator gave up", () => {
+describe("a leader removes a lost voter at an operator's request", () => {
   const timing = { ...TIMING, removeDeadAfterTicks: 400 };
   const onlyBob = [seen("bob", { role: "voter" })];
   const silent = (ticks: number, change: Partial<GroupView> = {}): GroupView =>
@@ -331,7 +331,7 @@ describe("a leader removes a voter that an operator gave up", () => {
     equal(voterManager.writeOff(cyd, view({}))?.answer, "heard-lately");
   });
 
-  it("none that it refused to remove, though it counts as lost a moment later", () => {
+  it("not after it has rejected the request, even if the voter counts as lost a moment later", () => {
     const voterManager = leading();
     const given = (ticks: number) => silent(ticks, { isDiscovered: () => ticks < 370 });
     equal(voterManager.writeOff(cyd, given(360))?.waitMs, 40 * TICK_MS);
@@ -340,7 +340,7 @@ describe("a leader removes a voter that an operator gave up", () => {
     equal(voterManager.tick(1, given(371))?.member, cyd);
   });
 
-  it("not if it came back, or if the operator asks no more", () => {
+  it("not if the voter has returned, or the request has expired", () => {
     const voterManager = leading();
     voterManager.writeOff(cyd, silent(30));
     equal(voterManager.tick(1, view({})), undefined, "it answers");

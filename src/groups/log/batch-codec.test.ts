@@ -24,7 +24,7 @@ describe("batches", () => {
     );
   });
 
-  it("lie side by side, and none touches another", () => {
+  it("do not overwrite each other", () => {
     fc.assert(
       fc.property(arbitraryBatches, (all) => {
         const kept = all.map(batchOf);
@@ -33,7 +33,7 @@ describe("batches", () => {
     );
   });
 
-  it("come back from the middle of a message", () => {
+  it("round-trip in the middle of a message", () => {
     fc.assert(
       fc.property(arbitraryBatches, (all) => {
         const writer = new ByteWriter().u8(7);
@@ -49,7 +49,7 @@ describe("batches", () => {
     );
   });
 
-  it("above the limit are none, and one that fails leaves nothing in the next", () => {
+  it("are not created above the size limit, and a failed one does not corrupt the next", () => {
     const large = new Uint8Array(LIMITS.batchBytesMax / 2);
     equal(
       encodeBatch([large, large], (writer, bytes) => writer.fixed(bytes)),
@@ -66,7 +66,7 @@ describe("batches", () => {
     deepEqual(commandsOf(batchOf([Uint8Array.of(5)])), [Uint8Array.of(5)]);
   });
 
-  it("one may be made while another is: a getter of a command sends a command", () => {
+  it("can be encoded reentrantly, as when a command's getter sends a command", () => {
     const inner: unknown[] = [];
     const outer = encodeBatch([1, 2], (writer, number) => {
       writer.u8(number);
@@ -76,7 +76,7 @@ describe("batches", () => {
     deepEqual(inner, [[Uint8Array.of(10)], [Uint8Array.of(20)]]);
   });
 
-  it("need a command, and the bytes that they speak of", () => {
+  it("are rejected if they are empty or truncated", () => {
     for (const wrong of [[0], [1], [1, 2, 9], [2, 1, 9]]) {
       throws(() => readBatch(new ByteReader(Uint8Array.from(wrong))), DecodeError);
     }

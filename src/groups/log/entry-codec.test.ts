@@ -64,7 +64,7 @@ function shown(run: CommandRun): unknown {
 }
 
 describe("entries", () => {
-  it("come back as they were", () => {
+  it("round-trip", () => {
     fc.assert(fc.property(genesis, (value) => deepEqual(decodeGenesis(encodeGenesis(value)), value)));
     fc.assert(fc.property(run, (value) => deepEqual(shown(decodeRun(encodeRun(value))), shown(value))));
     fc.assert(
@@ -74,7 +74,7 @@ describe("entries", () => {
     );
   });
 
-  it("the end of sessions names each once, in order, and one at least", () => {
+  it("a session-end entry needs a sorted, non-empty list without duplicates", () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(
@@ -117,7 +117,7 @@ describe("entries", () => {
     );
   });
 
-  it("a genesis names each peer once, and somebody", () => {
+  it("a genesis needs one to five voters, all on different peers", () => {
     const twice = [memberId(peer("ada"), store("one")), memberId(peer("ada"), store("two"))];
     throws(
       () => decodeGenesis(encodeGenesis({ incarnation: incarnation("x"), timeMs: 1, voters: twice })),
@@ -128,7 +128,7 @@ describe("entries", () => {
     throws(() => decodeGenesis(encodeGenesis({ incarnation: incarnation("x"), timeMs: 1, voters: six })), DecodeError);
   });
 
-  it("a run has a batch, a batch a command, and none above the limit", () => {
+  it("a run is rejected if it or a batch is empty, or if it exceeds a limit", () => {
     const of = (...batches: Uint8Array[][]): Uint8Array =>
       encodeRun({ session: 1, number: 1, timeMs: 1, batches: batches.map(batchOf) });
     throws(() => decodeRun(of()), DecodeError);
@@ -141,7 +141,7 @@ describe("entries", () => {
     throws(() => decodeRun(of(...most, [Uint8Array.of(1)])), DecodeError);
   });
 
-  it("numbers end where integers do", () => {
+  it("a run whose sequence numbers would overflow is rejected", () => {
     const number = Number.MAX_SAFE_INTEGER;
     const data = encodeRun({ session: 1, number, timeMs: 1, batches: [batchOf([Uint8Array.of(1)])] });
     throws(() => decodeRun(data), DecodeError);

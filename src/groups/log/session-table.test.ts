@@ -36,7 +36,7 @@ const commands = (index: number, session: number, number: number): Entry => ({
   data: encodeRun({ session, number, timeMs: 0, batches: [batchOf([Uint8Array.of(1)])] }),
 });
 
-describe("sessions, as every replica knows them", () => {
+describe("a replica's session table", () => {
   it("each number is applied once, in order", () => {
     const table = new SessionTable();
     table.begin(5, key("ada"), peer("ada"));
@@ -60,7 +60,7 @@ describe("sessions, as every replica knows them", () => {
     equal(table.size, 1);
   });
 
-  it("whatever comes in whatever order, what is applied is 1, 2, 3, …", () => {
+  it("numbers are applied without gaps or repeats, in whatever order they arrive", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.constantFrom(5, 6), fc.integer({ min: 1, max: 8 }))), (arrivals) => {
         const table = new SessionTable();
@@ -86,7 +86,7 @@ describe("sessions, as every replica knows them", () => {
 });
 
 describe("the end of a session", () => {
-  it("nothing of it is applied any more, and its last number is known", () => {
+  it("returns its last number, and none of its batches is applied afterwards", () => {
     const table = new SessionTable();
     table.begin(5, key("ada"), peer("ada"));
     for (const number of [1, 2]) equal(table.admit(5, number), "apply");
@@ -130,7 +130,7 @@ describe("the end of a session", () => {
     deepEqual(table.outcomeOf(5, key("ada"), 33), { type: "applied", position: undefined, isRejected: false });
   });
 
-  it("as many ended ones are remembered as may be open, the latest", () => {
+  it("only the latest ended sessions are remembered, up to the session limit", () => {
     const table = new SessionTable();
     const count = LIMITS.sessionsMax + 1;
     for (let index = 1; index <= count; index++) {
@@ -172,7 +172,7 @@ describe("a table of sessions in a snapshot", () => {
   };
   const bytesOf = (table: SessionTable) => Buffer.concat([...encodeSessions(table)]);
 
-  it("comes back as it was, and equal tables have equal bytes", () => {
+  it("round-trips, and equal tables have equal bytes", () => {
     fc.assert(
       fc.property(sessions, (specs) => {
         const table = tableOf(specs);
@@ -204,7 +204,7 @@ describe("a table of sessions in a snapshot", () => {
     equal(decodeSessions(Buffer.concat(pieces)).size, LIMITS.sessionsMax);
   });
 
-  it("anything else is refused", () => {
+  it("has only one encoding, and other bytes are rejected", () => {
     fc.assert(
       fc.property(mutationsOf(sessions.map((specs) => bytesOf(tableOf(specs)))), (bytes) => {
         const table = decodesOrRefuses(() => decodeSessions(bytes)) as SessionTable | undefined;
@@ -215,8 +215,8 @@ describe("a table of sessions in a snapshot", () => {
   });
 });
 
-describe("sessions, as a leader knows them", () => {
-  it("what is in the log counts, applied or not", () => {
+describe("a leader's view of the sessions", () => {
+  it("includes log entries that are not applied yet", () => {
     const table = new SessionTable();
     table.begin(2, key("ada"), peer("ada"));
     table.admit(2, 1);
@@ -254,7 +254,7 @@ describe("sessions, as a leader knows them", () => {
     equal(table.lastOf(1), 1);
   });
 
-  it("a session at its end takes nothing more, applied or not", () => {
+  it("treats a session as ended even before its end is applied", () => {
     const table = new SessionTable();
     table.begin(2, key("ada"), peer("ada"));
     table.begin(3, key("bob"), peer("bob"));
@@ -289,7 +289,7 @@ describe("sessions, as a leader knows them", () => {
     deepEqual([appended.ownerOf(3), appended.ownerOf(7)], [peer("bob"), peer("dan")]);
   });
 
-  it("the table of a state that took the place of the former one counts", () => {
+  it("uses the new table after the replica's state is replaced", () => {
     const replica = { sessions: new SessionTable() };
     const appended = new AppendedSessions(replica, [opening(1, "ada")]);
     replica.sessions = new SessionTable();
@@ -299,7 +299,7 @@ describe("sessions, as a leader knows them", () => {
     equal(appended.size, 2);
   });
 
-  it("other entries are none of its business", () => {
+  it("ignores other kinds of entries", () => {
     const open: Entry = { index: 1, term: 1, kind: ENTRY_OPEN, data: encodeOpen() };
     const noop: Entry = { index: 2, term: 1, kind: 0, data: new Uint8Array(0) };
     equal(new AppendedSessions({ sessions: new SessionTable() }, [open, noop]).lastOf(1), undefined);

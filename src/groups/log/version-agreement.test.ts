@@ -94,7 +94,7 @@ describe("what a group agrees on", () => {
     it(name, () => deepEqual(decideVersion(agreed, members, wanted), expected));
   }
 
-  it("format and version settle each for itself", () => {
+  it("format and version settle independently", () => {
     const members = [support(2, ["a"], 2)];
     const only = (what: "format" | "version"): AgreementInput => ({
       ...wishes(),

@@ -109,7 +109,7 @@ describe("a machine's runtime", () => {
     ok(outcome.result !== mine);
   });
 
-  test("a field that is undefined does not count beside one that is not", () => {
+  test("ignores an undefined field next to the command", () => {
     const stock = runtimeOf(Stock).create();
     deepEqual(send(Stock, stock, { take: undefined, put: { name: "pen", count: 1 } }).type, "applied");
   });
@@ -121,7 +121,7 @@ describe("a machine's runtime", () => {
     deepEqual([stock.query({ count: "ink" }), stock.query({ count: "cap" })], [7, 1]);
   });
 
-  test("what the schema refuses comes back, unseen by logs", () => {
+  test("a schema error carries the rejected value, but hides it from logs", () => {
     const value = { order: { name: 5, secret: "hush" } };
     throws(
       () => encodeCommand(runtimeOf(Stock), value),
@@ -136,7 +136,7 @@ describe("a machine's runtime", () => {
     );
   });
 
-  test("what cannot be encoded comes back", () => {
+  test("an encoding error carries the rejected value", () => {
     const value = { put: () => {} };
     throws(
       () => encodeCommand(runtimeOf(Stock), value),
@@ -312,7 +312,7 @@ describe("a definition", () => {
   test("rejects an invalid schema", () => {
     throws(() => command({} as never, () => 1), codeOf("bad-option", "schema"));
   });
-  test("is frozen, and only a definition will do", () => {
+  test("is frozen, and a lookalike object is rejected", () => {
     ok(Object.isFrozen(define("m", good)));
     throws(
       () => runtimeOf({ name: "m", commands: {}, queries: {}, state: () => ({}) }),

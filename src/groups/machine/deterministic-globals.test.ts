@@ -68,7 +68,7 @@ describe("while a command runs", () => {
     equal(seen[1], values.timeMs);
   });
 
-  test("dates are dates", () => {
+  test("`Date` still supports `instanceof`, subclasses and static methods", () => {
     class Day extends Date {
       next(): Day {
         return new Day(this.getTime() + 86_400_000);
@@ -88,7 +88,7 @@ describe("while a command runs", () => {
     ok(during(() => new Date()) instanceof Date);
   });
 
-  test("what a command keeps works outside as the platform's own", () => {
+  test("references to `Date` and `Math.random` that a command keeps behave normally outside it", () => {
     const [KeptDate, random] = during(() => [Date, Math.random] as const);
     ok(KeptDate.now() > 1_700_000_000_000 && new KeptDate().getTime() > 1_700_000_000_000);
     ok(random() !== DRAWN);
@@ -117,7 +117,7 @@ describe("while a command runs", () => {
     }
   });
 
-  test("a row of commands has the same, and what runs between two sees the platform's own", () => {
+  test("consecutive commands get the group's values, and code between them gets the real time", () => {
     const before = [Date, Math.random];
     whileCommandsRun(() => {
       for (let i = 0; i < 2; i++) {
@@ -128,7 +128,7 @@ describe("while a command runs", () => {
     deepEqual([Date, Math.random], before);
   });
 
-  test("a command within a command has its own", () => {
+  test("a nested command has its own time", () => {
     const inner = { ...values, timeMs: 5 };
     deepEqual(
       during(() => [during(() => Date.now(), inner), Date.now()]),
@@ -185,7 +185,7 @@ describe("while a command runs", () => {
     ok((form.query(1) as number) > 1_700_000_000_000);
   });
 
-  test("applies to what makes an empty state, before the group has a time", () => {
+  test("the initial state is deterministic too, and is created at time 0", () => {
     const make = (): unknown[] => [Date.now(), Math.random()];
     const Named = defineMachine("named", {
       state: () => ({ made: make() }),

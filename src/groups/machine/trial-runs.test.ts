@@ -262,7 +262,7 @@ describe("a command that throws", () => {
   });
 });
 
-describe("a command that leaves in a plain state what no snapshot can hold", () => {
+describe("a command that stores a value that a plain snapshot cannot hold", () => {
   class Buyer {
     readonly name = "ada";
   }
@@ -291,13 +291,13 @@ describe("a command that leaves in a plain state what no snapshot can hold", () 
     equal(applyTo(instance, "bob", true), "applied");
   });
 
-  test("is let through where others may have applied it, and ever after, since that state has no snapshots anyway", () => {
+  test("is allowed if other members may have applied it, and from then on, because that state cannot have snapshots anyway", () => {
     const instance = runtimeOf(Shop).create();
     equal(applyTo(instance, "class", false), "applied");
     equal(applyTo(instance, "class", true), "applied");
   });
 
-  test("is let through where it reads much, and after a thousand commands that were looked at", () => {
+  test("is not detected if it reads a lot, or after a thousand commands have been checked", () => {
     equal(applyTo(runtimeOf(Shop).create(), "many", true), "applied");
     const instance = runtimeOf(Shop).create();
     for (let i = 0; i < 1_000; i++) equal(applyTo(instance, "bob", true), "applied");

@@ -30,6 +30,6 @@ test("a voter that answers each second and then freezes is silent after two seco
   deepEqual(silentSeconds([1, 2, 3, 4, 5], 9), [8, 9]);
 });
 
-test("on a slow line a voter is taken for silent once at most", () => {
+test("a voter on a slow link is mistaken for unresponsive at most once", () => {
   deepEqual(silentSeconds([1, 5, 9, 13, 17, 21], 23), [4]);
 });

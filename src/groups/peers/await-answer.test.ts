@@ -32,7 +32,7 @@ async function waitedMs(
   });
 }
 
-it("an answer is waited for while a long frame comes, and no longer than any frame may take", async () => {
+it("the wait for a reply is extended while a long frame is arriving, up to a limit", async () => {
   const silent = (): void => {};
   const heartbeats = (link: { receivedBytes: number }): void => void (link.receivedBytes += 50);
   const longFrame = (link: { receivedBytes: number; isMidFrame: boolean }): void => {

@@ -20,7 +20,7 @@ function having(...seen: readonly StoreHistory[]): KnownStores {
   return knownStores;
 }
 
-describe("the memory of openings", () => {
+describe("the known stores of peers", () => {
   const rows: readonly [title: string, seen: StoreHistory[], shown: StoreHistory, expected: RegExp | undefined][] = [
     ["a store never seen", [], opened("abc"), undefined],
     ["the same opening over another link", [opened("abc")], opened("abc"), undefined],
@@ -45,7 +45,7 @@ describe("the memory of openings", () => {
     });
   }
 
-  it("a store that was given up never comes back", () => {
+  it("a store that was replaced is rejected if it returns", () => {
     const knownStores = having(opened("ab"));
     // The next store was reported in a status, which has no openings.
     knownStores.remember(ADA, store("two"));
@@ -56,7 +56,7 @@ describe("the memory of openings", () => {
     equal(knownStores.refusalOf(peer("bob"), STORE, opened("abc")), undefined);
   });
 
-  it("a store that takes the place of another is one that was never seen", () => {
+  it("a replacement store must be one that was never seen before", () => {
     const knownStores = having(opened("ab"));
     equal(knownStores.refusalOfSuccessor(ADA, store("two")), undefined);
     equal(knownStores.refusalOfSuccessor(peer("bob"), STORE), undefined);

@@ -13,7 +13,7 @@ function bench() {
   return { clock, versions: new MemberVersions(() => clock.ms * 1_000, 1_000) };
 }
 
-describe("what peers were seen with", () => {
+describe("the known versions of peers", () => {
   it("the time before this process started is unknown, so it counts as unsupported", () => {
     const { clock, versions } = bench();
     clock.ms = 100;
@@ -22,7 +22,7 @@ describe("what peers were seen with", () => {
     equal(versions.settlesInMs("version", 1), 0);
   });
 
-  it("a lack ends when its peer says more, or is gone; a newcomer that never lacked anything changes nothing", () => {
+  it("a version starts to settle when the last peer without it upgrades or leaves, and an up-to-date newcomer changes nothing", () => {
     const { clock, versions } = bench();
     versions.record(peer("ada"), support(1, 1));
     versions.record(peer("bob"), support(2, 1));

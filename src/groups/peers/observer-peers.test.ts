@@ -64,7 +64,7 @@ describe("an observer", () => {
     });
   });
 
-  it("does not ask again for an ordinary place where there was none, also after a visit", async () => {
+  it("does not ask a full leader for a regular slot again, even after a temporary connection", async () => {
     const bench = new Bench();
     const { observerPeers, leader, world } = bench;
     await world.run(async () => {

@@ -28,7 +28,7 @@ function decode(bytes: Uint8Array): RaftMessage {
 }
 
 describe("Raft's messages as bytes", () => {
-  it("come back as they were, each type", () => {
+  it("round-trip, for every type", () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(arbitraryMessage, (message) => {

@@ -54,7 +54,7 @@ class Bench {
   }
 }
 
-describe("differences of replicas", () => {
+describe("differences between replicas", () => {
   it("name the positions, the commands and the sides, a majority first", () => {
     const bench = new Bench([ADA, BOB, CYD]);
     bench.apply(1, 10);
@@ -74,7 +74,7 @@ describe("differences of replicas", () => {
     ]);
   });
 
-  it("wait for those who have not reported, and for what the leader has not applied", () => {
+  it("wait for missing reports, and for the leader to apply the command", () => {
     const bench = new Bench([ADA, BOB, CYD]);
     bench.report(BOB, 1, 99);
     bench.pass(5);
@@ -86,7 +86,7 @@ describe("differences of replicas", () => {
     deepEqual(bench.found[0]?.sides, [[BOB, CYD], [ADA]]);
   });
 
-  it("are decided where the most voters have a result, as after the start of one", () => {
+  it("are decided at the position for which the most voters have a result", () => {
     const bench = new Bench([ADA, BOB, CYD, DAN, EVE]);
     for (const position of [1, 2]) {
       bench.apply(position, 10);
@@ -98,7 +98,7 @@ describe("differences of replicas", () => {
     equal(bench.found[0]?.hasMajority, true);
   });
 
-  it("have no majority by those who do not vote", () => {
+  it("do not count non-voters towards a majority", () => {
     const bench = new Bench([ADA, BOB]);
     bench.apply(1, 10);
     for (const from of [BOB, CYD, EVE]) bench.report(from, 1, 99);
@@ -106,7 +106,7 @@ describe("differences of replicas", () => {
     equal(bench.found[0]?.hasMajority, false);
   });
 
-  it("of one side are named once in ten minutes, and again at once after it took another state", () => {
+  it("are reported once in ten minutes for the same side, but again immediately after a repair", () => {
     const bench = new Bench([ADA, BOB, CYD]);
     const differ = (position: number, repairs: number): void => {
       bench.apply(position, 10);

@@ -45,7 +45,7 @@ it("agrees once all members answer no, or immediately if there is no member to a
   deepEqual(bench.heard, ["agreed 5", "agreed 6"]);
 });
 
-it("one yes ends it. What was not asked for counts for nothing", () => {
+it("one yes ends the inquiry, and answers about other commands are ignored", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5), failure(6)], [ada, bob]);
   bench.inquiries.onAnswer(ada, 1, [{ index: 7, ordinal: 0 }]);
@@ -65,7 +65,7 @@ it("an answer to an earlier question does not count for the next", () => {
   deepEqual(bench.heard, ["agreed 6"]);
 });
 
-it("does not wait for who is gone or silent", () => {
+it("stops waiting for members that are disconnected or unresponsive", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada, bob]);
   bench.inquiries.onDisconnected(ada);
@@ -75,7 +75,7 @@ it("does not wait for who is gone or silent", () => {
   deepEqual(bench.heard, ["agreed 5"]);
 });
 
-it("asks who came back again, though it had answered", () => {
+it("asks a member again when it reconnects, even if it had answered", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada, bob]);
   bench.inquiries.onAnswer(ada, 1, []);

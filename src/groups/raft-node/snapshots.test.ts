@@ -51,7 +51,7 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
   return failures;
 }
 
-it("a snapshot that cannot be saved stops the member, but not once it has ended: its store may be set aside", async () => {
+it("a failure to save a snapshot stops the member, but is ignored after shutdown, when its store may be quarantined", async () => {
   deepEqual(await failuresOf(() => {}), [FAILED]);
   deepEqual(await failuresOf((snapshots) => snapshots.stop()), []);
 });

@@ -4,7 +4,7 @@ import { FailedCommands } from "./failed-commands.ts";
 
 const at = (index: number, ordinal = 0) => ({ index, ordinal });
 
-it("what is known of a failure only grows, but for what a leader alone was sure of", () => {
+it("the certainty of a failure only grows, except that a leader change makes an unrecorded one doubtful", () => {
   const failures = new FailedCommands();
   equal(failures.of(at(5)), undefined);
   failures.add(at(5), "certain");
@@ -32,7 +32,7 @@ it("the first error is kept until its caller has received it", () => {
   deepEqual(failures.of(at(5)), { certainty: "recorded" });
 });
 
-it("gives the places in a part of the log, however long that is", () => {
+it("lists the failures in a range of the log, however long the range is", () => {
   const failures = new FailedCommands();
   for (const place of [at(3), at(5, 2), at(5, 7), at(9)]) failures.add(place, "doubtful");
   deepEqual(failures.between(3, 5), [at(5, 2), at(5, 7)]);
@@ -41,7 +41,7 @@ it("gives the places in a part of the log, however long that is", () => {
   deepEqual(new FailedCommands().between(0, Number.MAX_SAFE_INTEGER), []);
 });
 
-it("forgets what the log begins after, and what a state from others settled", () => {
+it("forgets failures that were compacted, and doubtful ones that a restored state covers", () => {
   const failures = new FailedCommands();
   failures.add(at(3), "recorded");
   failures.add(at(5), "recorded");
@@ -55,7 +55,7 @@ it("forgets what the log begins after, and what a state from others settled", ()
   equal(failures.isAppliedSeparately(at(3)), false);
 });
 
-it("a copy goes its own way", () => {
+it("a copy is independent of the original", () => {
   const failures = new FailedCommands();
   failures.add(at(3), "doubtful");
   const copy = failures.copy();

@@ -282,7 +282,7 @@ describe("a replica", () => {
     );
   });
 
-  it("an entry of a later version halts it: what it means is not known here", () => {
+  it("halts at an unknown kind of entry from a later version", () => {
     const later: Entry = { index: 4, term: 2, kind: 77, data: Uint8Array.of(1) };
     const bench = new Bench().apply(genesis, open(2), session(3), later, adds(5, 3, 1, [1]), { ...later, index: 6 });
     equal(bench.failures.length, 1);
@@ -290,7 +290,7 @@ describe("a replica", () => {
     equal(bench.replica.index, 6);
   });
 
-  it("a halted one keeps sessions and clock, since its member may lead", () => {
+  it("still tracks sessions and the clock after it halts, because its member may lead", () => {
     const later: Entry = { index: 4, term: 2, kind: 77, data: Uint8Array.of(1) };
     const bench = new Bench().apply(
       genesis,
@@ -386,7 +386,7 @@ describe("a replica", () => {
     equal(new Set(seen[0]?.flatMap(({ drawn }) => drawn)).size, 12);
   });
 
-  it("random numbers are the same on all replicas, and others for each command", () => {
+  it("random numbers are the same on all replicas, and differ between commands", () => {
     const log = [genesis, open(2), session(3), adds(4, 3, 1, [1, 1, 1]), adds(5, 3, 2, [1])];
     const [ada, bob] = [new Bench().apply(...log).seen(), new Bench().apply(...log).seen()];
     deepEqual(ada, bob);

@@ -5,7 +5,7 @@ import { digestOf } from "./result-digest.ts";
 
 const of = (result: unknown): number | undefined => digestOf({ type: "applied", result });
 
-describe("the digest of what a command came to", () => {
+describe("the digest of a command's outcome", () => {
   it("tells values of all kinds apart", () => {
     const values = [
       undefined,
@@ -43,7 +43,7 @@ describe("the digest of what a command came to", () => {
     notEqual(rejected("full"), of("full"));
   });
 
-  it("is the same for what a restored replica may have in another form", () => {
+  it("ignores differences that a restore may cause, such as undefined fields and -0", () => {
     equal(of({ a: 1, b: undefined }), of({ a: 1 }));
     equal(of(-0), of(0));
   });
@@ -59,7 +59,7 @@ describe("the digest of what a command came to", () => {
     equal(typeof digestOf({ type: "rejected", rejection }), "number");
   });
 
-  it("leaves out what lies far inside", () => {
+  it("ignores the end of a very large result", () => {
     const long = Array.from({ length: 10_000 }, (_, i) => i);
     equal(of(long), of([...long.slice(0, 9_999), 0]));
   });

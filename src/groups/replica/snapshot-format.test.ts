@@ -30,7 +30,7 @@ const encode = (chunks: readonly unknown[]): Uint8Array =>
   Buffer.concat([...encodeSnapshot(facts, sessions(), chunks)]);
 
 describe("a snapshot's data", () => {
-  it("comes back as it was, however it is cut", () => {
+  it("round-trips in chunks of any size", () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.string(), fc.integer(), fc.constant(null))),
@@ -50,7 +50,7 @@ describe("a snapshot's data", () => {
     );
   });
 
-  it("is kept apart from the buffers that it comes in, which their owner uses again", () => {
+  it("is copied out of its input buffers, so that the caller can reuse them", () => {
     const data = encode(["x".repeat(1_000), "y"]);
     const decoder = new SnapshotDecoder(new ChunkList());
     const piece = Buffer.alloc(48);

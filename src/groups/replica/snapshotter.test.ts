@@ -187,7 +187,7 @@ function play(
 }
 
 describe("taking snapshots", () => {
-  play("is decided by the log: at each so-many-th entry; a tail as long is kept", 10, async (bench) => {
+  play("happens at a fixed interval of entries, and keeps one interval of log", 10, async (bench) => {
     for (let i = 0; i < 40; i++) {
       bench.command({ add: 1 });
       await bench.sleep(1);
@@ -201,7 +201,7 @@ describe("taking snapshots", () => {
     equal(bench.storage.snapshot?.index, 40);
   });
 
-  play("keeps the log that somebody needs who fetches an earlier one", 10, async (bench) => {
+  play("keeps the log that is pinned by a member that fetches an earlier snapshot", 10, async (bench) => {
     for (let i = 0; i < 16; i++) bench.command({ add: 1 });
     await bench.sleep(1);
     bench.pinned = 5;
@@ -212,7 +212,7 @@ describe("taking snapshots", () => {
     deepEqual(bench.saved.at(-1), [40, 5]);
   });
 
-  play("lets the rest of the program go on, and applies nothing before all is read", 8, async (bench) => {
+  play("yields to the event loop, and applies no entry until the whole state is read", 8, async (bench) => {
     bench.command({ add: 20_000 });
     let turns = 0;
     const turn = (): void => {
@@ -266,7 +266,7 @@ describe("taking snapshots", () => {
     deepEqual([bench.saved, bench.failures, bench.warnings], [[], [], []]);
   });
 
-  play("is given up for a state that is no plain data, once, with a warning; entries go on", 10, async (bench) => {
+  play("stops with one warning if the state is not plain data, and entries are still applied", 10, async (bench) => {
     bench.command("spoil");
     for (let i = 0; i < 40; i++) bench.command({ add: 1 });
     await bench.sleep(10);
@@ -293,7 +293,7 @@ describe("taking snapshots", () => {
     return storage;
   };
   play(
-    "that finds no room leaves the log, and is tried again at the next place",
+    "keeps the log if the disk is full, and is retried at the next interval",
     10,
     async (bench) => {
       for (let i = 0; i < 20; i++) {
@@ -308,7 +308,7 @@ describe("taking snapshots", () => {
   );
 
   play(
-    "that somebody needs is tried again after the disk refused it, with a later entry",
+    "on request is retried at a later entry if the disk rejects the write",
     1_000,
     async (bench) => {
       for (let i = 0; i < 4; i++) bench.command({ add: 1 });
@@ -324,7 +324,7 @@ describe("taking snapshots", () => {
     full,
   );
 
-  play("ends when another state takes the place of the one that is read", 8, async (bench) => {
+  play("is cancelled if the state is replaced while it is being read", 8, async (bench) => {
     bench.command({ add: 20_000 });
     for (let i = 0; i < 3; i++) bench.command({ add: 1 });
     const other = new Replica({

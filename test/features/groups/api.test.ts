@@ -64,7 +64,7 @@ scenario(
 );
 
 scenario(
-  "maxVoters bounds the voters; the others read along",
+  "`maxVoters` limits the number of voters",
   async (nodes) => {
     const options = { expect: 1, maxVoters: 3, tuning: { promoteAfterMs: 200 } };
     const groups = await nodes.online(["ada", "bob", "cyd", "dan", "eve"], options);
@@ -80,7 +80,7 @@ scenario(
 );
 
 scenario(
-  "the wait for a close may be given up; the close goes on",
+  "aborting `close` ends the wait, but the close continues",
   async (nodes) => {
     const [group] = await nodes.online(["ada"], { expect: 1 });
     const controller = new AbortController();
@@ -98,7 +98,7 @@ scenario(
 );
 
 scenario(
-  "feed says where its command is, and a rejection is none of its business",
+  "`feed` returns its command's position, and ignores a rejection",
   async (nodes) => {
     const [ada, bob] = await nodes.online(["ada", "bob", "cyd"]);
     deepEqual(await bob?.feed({ add: 1 }), { position: 1, result: undefined });

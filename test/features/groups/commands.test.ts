@@ -48,7 +48,7 @@ scenario("a rejection reaches its caller, takes a position, and changes nothing"
   deepEqual(await follower.feed({ add: 666 }), { position: 7, result: undefined });
 });
 
-scenario("what cannot be a command is refused at once, with the value, and nothing is sent", async (nodes) => {
+scenario("an invalid command is rejected immediately with its value, and nothing is sent", async (nodes) => {
   const { groups } = await three(nodes);
   const [, follower] = groups;
   const handedBack = (code: string, value: unknown) => (error: unknown) => {
@@ -79,7 +79,7 @@ scenario("what cannot be a command is refused at once, with the value, and nothi
   equal((await follower.execute(almost)).position, 1);
 });
 
-scenario("the window: more than it holds is `overloaded`, with the values, and the rest arrives", async (nodes) => {
+scenario("calls beyond the window fail as `overloaded` with their values, and the rest are applied", async (nodes) => {
   const { groups } = await three(nodes);
   const [, follower] = groups;
   const calls = Array.from({ length: LIMITS.windowEntriesMax + 10 }, () => follower.execute({ add: 1 }));
@@ -114,35 +114,38 @@ scenario("no leader until the deadline: `group-offline`, and the values come bac
   equal(network.status().groups.length, 0);
 });
 
-scenario("a leader that is cut off: `outcome-unknown` for what it took, and the others go on", async (nodes) => {
-  const { groups, names } = await three(nodes);
-  const [leader, one, other] = groups;
-  await leader.execute({ add: 1 });
-  nodes.cut([names[0] as string], names.slice(1));
-  const lost = leader.execute({ add: 100 }, { timeoutMs: 3_000 });
-  const strong = leader.query("value", { timeoutMs: 3_000 });
-  await Promise.all([
-    rejects(lost, (error) => {
-      ok(MosaikError.is(error, "outcome-unknown"));
-      deepEqual([error.outcome, error.details.rejected], ["unknown", [{ add: 100 }]]);
-      ok(error.details.receipt.length > 0);
-      return true;
-    }),
-    rejects(strong, { code: "group-offline" }),
-    nodes.within(15_000, leader.when.noQuorum(), "no-quorum"),
-  ]);
-  deepEqual(await leader.query("value", { consistency: "weak" }), { position: 1, result: 1 });
-  equal(leader.isLeader, false);
-  equal((await one.execute({ add: 10 })).result, 11);
-  equal((await other.execute({ add: 10 })).result, 21);
+scenario(
+  "a partitioned leader fails its pending commands with `outcome-unknown`, and the other members continue",
+  async (nodes) => {
+    const { groups, names } = await three(nodes);
+    const [leader, one, other] = groups;
+    await leader.execute({ add: 1 });
+    nodes.cut([names[0] as string], names.slice(1));
+    const lost = leader.execute({ add: 100 }, { timeoutMs: 3_000 });
+    const strong = leader.query("value", { timeoutMs: 3_000 });
+    await Promise.all([
+      rejects(lost, (error) => {
+        ok(MosaikError.is(error, "outcome-unknown"));
+        deepEqual([error.outcome, error.details.rejected], ["unknown", [{ add: 100 }]]);
+        ok(error.details.receipt.length > 0);
+        return true;
+      }),
+      rejects(strong, { code: "group-offline" }),
+      nodes.within(15_000, leader.when.noQuorum(), "no-quorum"),
+    ]);
+    deepEqual(await leader.query("value", { consistency: "weak" }), { position: 1, result: 1 });
+    equal(leader.isLeader, false);
+    equal((await one.execute({ add: 10 })).result, 11);
+    equal((await other.execute({ add: 10 })).result, 21);
 
-  nodes.heal();
-  await nodes.within(10_000, leader.when.online(), "it comes back");
-  // The command was sent before, so it must be sent again, since later numbers may not overtake it. It is applied once, like any other.
-  const { result } = await leader.execute({ add: 1_000 });
-  ok(result === 1_121, `1000 after 100 and 21, and not ${result}`);
-  for (const group of groups) deepEqual(await group.query("value"), { position: 5, result: 1_121 });
-});
+    nodes.heal();
+    await nodes.within(10_000, leader.when.online(), "it comes back");
+    // The command was sent before, so it must be sent again, since later numbers may not overtake it. It is applied once, like any other.
+    const { result } = await leader.execute({ add: 1_000 });
+    ok(result === 1_121, `1000 after 100 and 21, and not ${result}`);
+    for (const group of groups) deepEqual(await group.query("value"), { position: 5, result: 1_121 });
+  },
+);
 
 scenario("commands ride out an election, each applied once, in call order", async (nodes) => {
   const { groups, names } = await three(nodes);
@@ -238,7 +241,7 @@ scenario("a command's result is a copy, so the caller shares no state with the s
   deepEqual((await group.query("items")).result, ["a"]);
 });
 
-scenario("who sorts what a group returned changes a copy of his own", async (nodes) => {
+scenario("mutating a value that a group returned does not change its state", async (nodes) => {
   const List = defineMachine("list", {
     state: () => ({ items: [] as number[] }),
     commands: {

@@ -190,7 +190,7 @@ scenario("a replica is repaired although a voter has a snapshot in the place of 
   await areEqual(nodes, [leader, second, { group }]);
 });
 
-scenario("who differs again is named, and not repaired again", async (nodes) => {
+scenario("a replica that diverges again is reported, but not repaired a second time", async (nodes) => {
   expectErrors(nodes, REPAIRED, AGAIN);
   const [leader, , other] = await found(nodes);
   other.own.extra = 1;

@@ -60,7 +60,7 @@ scenario("three members in stores of their program come back after all lost thei
   equal((await after?.execute({ add: 1 }, { timeoutMs: 30_000 }))?.result, 11);
 });
 
-scenario("a store without room makes its member wait, and nothing that was acknowledged is lost", async (nodes) => {
+scenario("a member waits while its custom store is full, and loses no acknowledged write", async (nodes) => {
   let isFull = false;
   const group = await joined(nodes, (env) =>
     factoryOf(memoryStorageFactory(env), (storage) => ({
@@ -168,7 +168,7 @@ for (const { name, make, problem } of FAULTS) {
   );
 }
 
-scenario("a store that has lost entries ends its member, which else would vote without them", async (nodes) => {
+scenario("a store that has lost entries stops its member, which would otherwise vote without them", async (nodes) => {
   const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
   const start = async (change?: (storage: Storage) => Partial<Storage>): Promise<Counters> => {
     const network = await nodes.start("ada", { identitySeed: disk.identitySeed });
@@ -201,13 +201,13 @@ describe("options of a custom store", () => {
       return true;
     };
 
-  it("a durable one needs an identity that lasts", async () => {
+  it("a durable store requires a persistent identity", async () => {
     await using network = await Network.create("options", { logger: false });
     const join = (): unknown => network.groups.join("a", { expect: 1, storage: durable });
     throws(join, isOption("storage", /pass an `identity` or a `dataDir` to `Network.create`/));
   });
 
-  it("an identity makes the same peer in each run, and goes without a `dataDir`", async () => {
+  it("`identity` yields the same peer id in each run, and cannot be combined with `dataDir`", async () => {
     const ids: string[] = [];
     for (let run = 0; run < 2; run++) {
       await using network = await Network.create("options", { identity, logger: false });
@@ -222,7 +222,7 @@ describe("options of a custom store", () => {
     }
   });
 
-  it("what is no factory is refused", async () => {
+  it("rejects a `storage` option that is not a factory", async () => {
     await using network = await Network.create("options", { identity, logger: false });
     const join = (storage: unknown) => (): unknown =>
       network.groups.join("a", { expect: 1, storage: storage as StorageFactory });

@@ -3,7 +3,7 @@ import { getEventListeners } from "node:events";
 import { scenario } from "../../support/groups/nodes.ts";
 
 scenario(
-  "a deadline may be as far as anybody likes, and the signal ends the call all the same",
+  "`timeoutMs` may be arbitrarily large, and the signal still aborts the call",
   async (nodes) => {
     const [ada] = await nodes.join(["ada"], { expect: 3, timeoutMs: Number.POSITIVE_INFINITY });
     if (ada === undefined) return;

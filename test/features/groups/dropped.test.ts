@@ -25,7 +25,7 @@ interface Inspected {
 }
 
 scenario(
-  "a leader's own command that was dropped while it was on its way is refused, with those who lack it",
+  "a leader's own pending command fails if the group stops supporting it, and the error names the members that lack it",
   async (nodes) => {
     const disks = new Map<string, SimDisk>();
     const join = async <M extends AnyMachine>(

@@ -34,7 +34,7 @@ const inspect = (nodes: Nodes, name: string): Inspected => nodes.network(name).i
 const countOf = async (group: Counters): Promise<number> => (await group.query("value")).result;
 
 scenario(
-  "what any member exports makes another group, which goes on with its state at a later position",
+  "any member's export can start a new group, which continues with that state at a later position",
   async (nodes) => {
     const [ada, bob] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters, Counters];
     for (let i = 1; i <= 30; i++) await ada.execute({ add: i });
@@ -64,32 +64,29 @@ scenario(
   },
 );
 
-scenario(
-  "an export is of one position, however slowly it is read, and a member without a quorum can give one",
-  async (nodes) => {
-    const [ada, bob, cyd] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters, Counters, Counters];
-    await ada.execute({ add: 5 });
-    const reading = ada.export()[Symbol.asyncIterator]();
-    const first = await reading.next();
-    for (const group of [ada, bob, cyd]) await group.execute({ add: 1 });
-    const chunks = [first.value as Uint8Array];
-    for (let next = await reading.next(); next.done !== true; next = await reading.next()) chunks.push(next.value);
-    nodes.kill("bob");
-    nodes.kill("cyd");
-    await nodes.within(20_000, ada.when.noQuorum());
-    const later = await bytesOf(ada.export());
+scenario("an export is consistent however slowly it is read, and works without a quorum", async (nodes) => {
+  const [ada, bob, cyd] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters, Counters, Counters];
+  await ada.execute({ add: 5 });
+  const reading = ada.export()[Symbol.asyncIterator]();
+  const first = await reading.next();
+  for (const group of [ada, bob, cyd]) await group.execute({ add: 1 });
+  const chunks = [first.value as Uint8Array];
+  for (let next = await reading.next(); next.done !== true; next = await reading.next()) chunks.push(next.value);
+  nodes.kill("bob");
+  nodes.kill("cyd");
+  await nodes.within(20_000, ada.when.noQuorum());
+  const later = await bytesOf(ada.export());
 
-    // Each import forms the group again, while the original still exists.
-    nodes.invariants.allowRivals();
-    const then = await importing(nodes, "dan", chunks);
-    await nodes.within(20_000, then.when.online());
-    equal(await countOf(then), 5);
-    nodes.kill("dan");
-    const now = await importing(nodes, "eve", [later]);
-    await nodes.within(20_000, now.when.online());
-    equal(await countOf(now), 8);
-  },
-);
+  // Each import forms the group again, while the original still exists.
+  nodes.invariants.allowRivals();
+  const then = await importing(nodes, "dan", chunks);
+  await nodes.within(20_000, then.when.online());
+  equal(await countOf(then), 5);
+  nodes.kill("dan");
+  const now = await importing(nodes, "eve", [later]);
+  await nodes.within(20_000, now.when.online());
+  equal(await countOf(now), 8);
+});
 
 scenario("an imported group is durable once it is online, and needs its source no more", async (nodes) => {
   expectErrors(nodes, STOPPED);
@@ -121,46 +118,49 @@ async function refuses(nodes: Nodes, group: Counters, reason: string): Promise<v
   await rejects(group.execute({ add: 1 }), { code: "snapshot-refused" });
 }
 
-scenario("what is no whole export of this machine makes no group, and stores nothing", async (nodes) => {
-  expectErrors(nodes, ...Array.from({ length: 7 }, () => STOPPED));
-  const [ada] = (await nodes.online(["ada"])) as [Counters];
-  await ada.execute({ add: 5 });
-  const bytes = await bytesOf(ada.export());
-  const flipped = Uint8Array.from(bytes);
-  flipped[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 1;
-  const newer = Uint8Array.from(bytes);
-  newer[8] = 9;
-  const cases: readonly (readonly [reason: string, bytes: Uint8Array])[] = [
-    ["damaged", flipped],
-    ["damaged", bytes.subarray(0, -1)],
-    ["damaged", Uint8Array.of()],
-    ["damaged", new TextEncoder().encode("something else that is long enough to hold a hash at its end")],
-    ["newer-version", newer],
-  ];
-  const disk = new SimDisk("dan", nodes.world.random.fork("disk"));
-  for (const [reason, wrong] of cases) {
+scenario(
+  "an export that is damaged or from a different state machine forms no group, and stores nothing",
+  async (nodes) => {
+    expectErrors(nodes, ...Array.from({ length: 7 }, () => STOPPED));
+    const [ada] = (await nodes.online(["ada"])) as [Counters];
+    await ada.execute({ add: 5 });
+    const bytes = await bytesOf(ada.export());
+    const flipped = Uint8Array.from(bytes);
+    flipped[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 1;
+    const newer = Uint8Array.from(bytes);
+    newer[8] = 9;
+    const cases: readonly (readonly [reason: string, bytes: Uint8Array])[] = [
+      ["damaged", flipped],
+      ["damaged", bytes.subarray(0, -1)],
+      ["damaged", Uint8Array.of()],
+      ["damaged", new TextEncoder().encode("something else that is long enough to hold a hash at its end")],
+      ["newer-version", newer],
+    ];
+    const disk = new SimDisk("dan", nodes.world.random.fork("disk"));
+    for (const [reason, wrong] of cases) {
+      const network = await nodes.start("dan", { network: "restored", bootstrap: [], disk });
+      await refuses(nodes, network.groups.join("counter", { expect: 1, machine: Counter, from: [wrong] }), reason);
+      await network.close();
+    }
+    const Other = defineMachine("other", { state: () => ({}), commands: {}, queries: {} });
     const network = await nodes.start("dan", { network: "restored", bootstrap: [], disk });
-    await refuses(nodes, network.groups.join("counter", { expect: 1, machine: Counter, from: [wrong] }), reason);
-    await network.close();
-  }
-  const Other = defineMachine("other", { state: () => ({}), commands: {}, queries: {} });
-  const network = await nodes.start("dan", { network: "restored", bootstrap: [], disk });
-  const other = network.groups.join("counter", { expect: 1, machine: Other, from: [bytes] });
-  equal(((await other.closed) as MosaikError<"snapshot-refused">).details.reason, "other-machine");
-  const failing = (async function* (): AsyncGenerator<Uint8Array> {
-    yield bytes.subarray(0, 20);
-    throw new Error("the tape is torn");
-  })();
-  const torn = network.groups.join("counter", { expect: 1, machine: Counter, from: failing });
-  await refuses(nodes, torn, "source-failed");
-  equal(((await torn.closed)?.cause as Error | undefined)?.message, "the tape is torn");
+    const other = network.groups.join("counter", { expect: 1, machine: Other, from: [bytes] });
+    equal(((await other.closed) as MosaikError<"snapshot-refused">).details.reason, "other-machine");
+    const failing = (async function* (): AsyncGenerator<Uint8Array> {
+      yield bytes.subarray(0, 20);
+      throw new Error("the tape is torn");
+    })();
+    const torn = network.groups.join("counter", { expect: 1, machine: Counter, from: failing });
+    await refuses(nodes, torn, "source-failed");
+    equal(((await torn.closed)?.cause as Error | undefined)?.message, "the tape is torn");
 
-  const empty = network.groups.join("counter", { expect: 1, machine: Counter });
-  await nodes.within(20_000, empty.when.online());
-  equal(empty.position, 0);
-});
+    const empty = network.groups.join("counter", { expect: 1, machine: Counter });
+    await nodes.within(20_000, empty.when.online());
+    equal(empty.position, 0);
+  },
+);
 
-scenario("a machine without snapshots, or that takes none, makes no group of an export", async (nodes) => {
+scenario("a state machine that cannot both take and restore snapshots cannot import an export", async (nodes) => {
   const apply = (): undefined => undefined;
   const query = (): number => 0;
   const machines: readonly AnyMachine[] = [
@@ -198,7 +198,7 @@ scenario("a member whose source never answers closes all the same", async (nodes
   ok(wasEnded);
 });
 
-scenario("a group that exists is not imported again: not in its sight, and not over its own store", async (nodes) => {
+scenario("an import is rejected if the group already exists on this node or a reachable one", async (nodes) => {
   expectErrors(nodes, STOPPED);
   const [ada] = (await nodes.online(["ada"])) as [Counters];
   await ada.execute({ add: 5 });
@@ -213,7 +213,7 @@ scenario("a group that exists is not imported again: not in its sight, and not o
   equal((await ada.execute({ add: 1 })).result, 6);
 });
 
-test("an export is whole, however it is cut, or it is refused", async () => {
+test("an export can be read in chunks of any size, and is rejected if it is truncated or corrupted", async () => {
   let bytes = new Uint8Array(0);
   const nodes = new Nodes(FIRST_SEED);
   await nodes.world.run(async () => {

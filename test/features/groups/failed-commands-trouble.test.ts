@@ -48,7 +48,7 @@ class Members {
   }
 }
 
-scenario("what was acknowledged behind a failed command outlives a deploy that cannot take it", async (nodes) => {
+scenario("a command acknowledged right after a failed one survives a deploy that cannot apply it", async (nodes) => {
   const members = new Members(nodes);
   const leader = members.groups.get(await members.startAll(() => list(["bad"]))) as List;
   await leader.execute({ add: "a" });
@@ -135,7 +135,7 @@ scenario("a member on which commands throw again and again gets the state of the
   }
 });
 
-scenario("a leader whose disk stands still leaves its office when it closes", async (nodes) => {
+scenario("a leader with a stuck disk steps down when it closes", async (nodes) => {
   const members = new Members(nodes);
   const first = await members.startAll(() => list());
   const other = members.groups.get(NAMES.find((name) => name !== first) as string) as List;

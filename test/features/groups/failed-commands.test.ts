@@ -376,32 +376,35 @@ scenario("the others continue if the only member that applied a command is gone 
   }
 });
 
-scenario("who is back with a snapshot of an effect that the others left out takes their state", async (nodes) => {
-  const members = new Members(nodes);
-  const mended = new Set<string>();
-  const machineOf = (name: string): AnyMachine => shop(() => mended.has(name));
-  const [leader] = await members.found(machineOf);
-  const leading = NAMES.find((name) => members.groups.get(name) === leader) as string;
-  const others = NAMES.filter((name) => name !== leading);
-  const inside = () =>
-    nodes.network(leading).inspect().groups[0] as unknown as { applied: number; snapshots: { isPending: boolean } };
-  mended.add(leading);
-  // The next entry is the last one that goes into a snapshot.
-  for (let i = 0; (inside().applied + 1) % TUNING.snapshotEveryEntries !== 0; i++) await leader.execute(good(`${i}`));
-  await leader.execute(bad("lost"));
-  nodes.cut([leading], others);
-  equal(inside().applied % TUNING.snapshotEveryEntries, 0);
-  await nodes.until(() => !inside().snapshots.isPending);
-  members.kill(leading);
-  for (const name of others) {
-    const group = members.groups.get(name) as Shop;
-    await nodes.within(60_000, group.execute(good(name)), "the others go on");
-  }
-  nodes.heal();
-  await members.restart(leading, machineOf(leading));
-  const { log } = await members.sameState();
-  ok(!log.includes("lost"));
-});
+scenario(
+  "a returning member adopts the others' state if its snapshot includes a command that they skipped",
+  async (nodes) => {
+    const members = new Members(nodes);
+    const mended = new Set<string>();
+    const machineOf = (name: string): AnyMachine => shop(() => mended.has(name));
+    const [leader] = await members.found(machineOf);
+    const leading = NAMES.find((name) => members.groups.get(name) === leader) as string;
+    const others = NAMES.filter((name) => name !== leading);
+    const inside = () =>
+      nodes.network(leading).inspect().groups[0] as unknown as { applied: number; snapshots: { isPending: boolean } };
+    mended.add(leading);
+    // The next entry is the last one that goes into a snapshot.
+    for (let i = 0; (inside().applied + 1) % TUNING.snapshotEveryEntries !== 0; i++) await leader.execute(good(`${i}`));
+    await leader.execute(bad("lost"));
+    nodes.cut([leading], others);
+    equal(inside().applied % TUNING.snapshotEveryEntries, 0);
+    await nodes.until(() => !inside().snapshots.isPending);
+    members.kill(leading);
+    for (const name of others) {
+      const group = members.groups.get(name) as Shop;
+      await nodes.within(60_000, group.execute(good(name)), "the others go on");
+    }
+    nodes.heal();
+    await members.restart(leading, machineOf(leading));
+    const { log } = await members.sameState();
+    ok(!log.includes("lost"));
+  },
+);
 
 scenario("a state machine with hidden state is rebuilt after a throw, and continues", async (nodes) => {
   const define = (isBatched: boolean) =>
@@ -481,7 +484,7 @@ scenario("a read on the one member for which a command threw shows its effect", 
   }
 });
 
-scenario("results that follow a command which threw on one member alone are no difference", async (nodes) => {
+scenario("results after a command that threw on only one member are not reported as a divergence", async (nodes) => {
   const groups = await joinMoody(nodes);
   const leader = [...groups.values()].find(({ isLeader }) => isLeader) as Moody;
   const other = NAMES.find((name) => groups.get(name) !== leader) as string;

@@ -69,7 +69,7 @@ function leaderOf(groups: readonly Counters[]): Counters {
 
 for (const kind of ["files", "simple"] as const) {
   scenario(
-    `a leader without room hands over; nothing is lost, and with room it catches up (${kind})`,
+    `a leader with a full disk transfers leadership, loses nothing, and catches up once it has space (${kind})`,
     async (nodes) => {
       const disks = new Disks(nodes, kind);
       const groups = await disks.online(NAMES);
@@ -106,7 +106,7 @@ for (const kind of ["files", "simple"] as const) {
   );
 }
 
-scenario("without room on most disks commands are refused and handed back, and reads are served", async (nodes) => {
+scenario("while most disks are full, commands are rejected with their values, and reads are served", async (nodes) => {
   const disks = new Disks(nodes);
   const groups = await disks.online(NAMES);
   const healthy = leaderOf(groups);
@@ -133,7 +133,7 @@ scenario("without room on most disks commands are refused and handed back, and r
   equal(await counted(groups[0] as Counters, "strong"), 16);
 });
 
-scenario("a member alone without room refuses what it cannot write, and goes on with room", async (nodes) => {
+scenario("a sole member rejects writes while its disk is full, and continues once it has space", async (nodes) => {
   const disks = new Disks(nodes);
   const [ada] = (await disks.online(["ada"])) as [Counters];
   disks.fill("ada");
@@ -153,7 +153,7 @@ scenario("a member alone without room refuses what it cannot write, and goes on 
   equal((await ada.execute({ add: 1 })).result, 2);
 });
 
-scenario("a member without room votes, and answers its new leader", async (nodes) => {
+scenario("a member with a full disk still votes, and responds to its new leader", async (nodes) => {
   const disks = new Disks(nodes);
   const groups = await disks.online([...NAMES, "dan", "eve"]);
   const names = [...NAMES, "dan", "eve"] as const;
@@ -177,7 +177,7 @@ scenario("a member without room votes, and answers its new leader", async (nodes
   await nodes.within(20_000, next.execute({ add: 1 }));
 });
 
-scenario("a member whose store finds no room waits for it, and joins then", async (nodes) => {
+scenario("a member that starts on a full disk joins once it has space", async (nodes) => {
   const disks = new Disks(nodes);
   disks.fill("bob");
   const ada = await disks.start("ada", 2);
@@ -191,23 +191,20 @@ scenario("a member whose store finds no room waits for it, and joins then", asyn
   equal((await bob.execute({ add: 2 })).result, 2);
 });
 
-scenario(
-  "a group whose store cannot be bound for want of room closes at once, and leaves nothing half",
-  async (nodes) => {
-    const disks = new Disks(nodes, "simple");
-    disks.of("ada").setRoom(100);
-    const ada = await disks.start("ada", 1);
-    await nodes.sleep(5_000);
-    equal(ada.state, "joining");
-    ok(isFull(nodes, "ada"));
-    await ada.close();
-    disks.empty("ada");
-    const again = nodes.network("ada").groups.join("counter", { expect: 1, machine: Counter });
-    await nodes.within(10_000, again.execute({ add: 1 }));
-  },
-);
+scenario("a group that lacks the disk space to form can be closed, and leaves no partial store", async (nodes) => {
+  const disks = new Disks(nodes, "simple");
+  disks.of("ada").setRoom(100);
+  const ada = await disks.start("ada", 1);
+  await nodes.sleep(5_000);
+  equal(ada.state, "joining");
+  ok(isFull(nodes, "ada"));
+  await ada.close();
+  disks.empty("ada");
+  const again = nodes.network("ada").groups.join("counter", { expect: 1, machine: Counter });
+  await nodes.within(10_000, again.execute({ add: 1 }));
+});
 
-scenario("who lacks what is cut from all logs gets a snapshot once there is room for it", async (nodes) => {
+scenario("a member that is behind all compacted logs gets a snapshot once it has disk space", async (nodes) => {
   const disks = new Disks(nodes);
   const groups: Counters[] = [];
   for (const name of NAMES) {

@@ -188,19 +188,22 @@ scenario("messages of Raft that make no sense do not stop a member", async (node
   await stillWorks(groups);
 });
 
-scenario("a bond has one session; more of them close it, and stay out of the log", async (nodes) => {
-  const groups = await nodes.online(NAMES);
-  await stillWorks(groups);
-  const name = NAMES[groups.findIndex(({ isLeader }) => isLeader)] as string;
-  const sessions = (): number => (nodes.network(name).inspect().groups as { sessions: number }[])[0]?.sessions ?? 0;
-  const before = sessions();
-  const mallory = await Mallory.bond(nodes, name);
-  for (let i = 0; i < 1_000; i++) mallory.send({ type: "open-session", key: i.toString(16).padStart(32, "0") });
-  await nodes.sleep(100);
-  equal(mallory.closed?.code, CLOSE.protocolViolation);
-  equal(sessions(), before + 1);
-  await stillWorks(groups);
-});
+scenario(
+  "a connection that opens a second session is closed, and the extra sessions stay out of the log",
+  async (nodes) => {
+    const groups = await nodes.online(NAMES);
+    await stillWorks(groups);
+    const name = NAMES[groups.findIndex(({ isLeader }) => isLeader)] as string;
+    const sessions = (): number => (nodes.network(name).inspect().groups as { sessions: number }[])[0]?.sessions ?? 0;
+    const before = sessions();
+    const mallory = await Mallory.bond(nodes, name);
+    for (let i = 0; i < 1_000; i++) mallory.send({ type: "open-session", key: i.toString(16).padStart(32, "0") });
+    await nodes.sleep(100);
+    equal(mallory.closed?.code, CLOSE.protocolViolation);
+    equal(sessions(), before + 1);
+    await stillWorks(groups);
+  },
+);
 
 scenario("only the leader can confirm a read or ask for commands to be resent", async (nodes) => {
   const groups = await nodes.online(NAMES);
@@ -242,7 +245,7 @@ scenario("only a voter can report that other members' commands failed", async (n
   equal(await groups[0]?.query("value").then(({ result }) => result), 6);
 });
 
-scenario("who asks for entries and does not read them is sent no more", async (nodes) => {
+scenario("a peer that requests entries without reading them gets backpressure", async (nodes) => {
   // By default, these entries would be compacted.
   const groups = await nodes.online(NAMES, { expect: 3, tuning: { snapshotEveryEntries: 1_000 } });
   for (let i = 0; i < 6; i++) await groups[0]?.execute({ note: "x".repeat(900_000) });
@@ -325,7 +328,7 @@ scenario("a follower that is in sync stays so, whatever status its peers report"
   }
 });
 
-scenario("a closed handle ends what waits on it, though another keeps the member", async (nodes) => {
+scenario("closing a handle ends its waits, even if another handle keeps the member open", async (nodes) => {
   const network = await nodes.start("ada");
   const [one, two] = [1, 2].map(() => network.groups.join("counter", { expect: 1, machine: Counter })) as [
     Counters,

@@ -13,7 +13,7 @@ const Other = defineMachine("other", {
 const warnings = (nodes: Nodes, node: string): string[] =>
   nodes.log.filter((line) => line.node === node && line.level === "warn").map(({ message }) => message);
 
-scenario("when: each condition, at once if it holds", async (nodes) => {
+scenario("when: each condition resolves, immediately if it is already true", async (nodes) => {
   const [ada, bob, cyd] = (await nodes.join(["ada", "bob", "cyd"])) as [Counters, Counters, Counters];
   const groups = [ada, bob, cyd];
   for (const group of groups) {
@@ -167,7 +167,7 @@ scenario("wrong options are refused at once, by name", async (nodes) => {
   equal(groups.join("g", { expect: 1 }).state, "joining");
 });
 
-scenario("the group's secret: who does not have it is not in, and both sides say so", async (nodes) => {
+scenario("a node without the group's secret is rejected, and both sides log it", async (nodes) => {
   const secret = "a secret of the group";
   const [ada, bob] = await nodes.join(["ada", "bob"], { expect: 2, secret });
   const [eve] = await nodes.join(["eve"], { expect: 2, secret: "what eve believes it is" });
@@ -203,7 +203,7 @@ scenario("the group's secret can be rotated one member at a time", async (nodes)
   equal((await ada?.execute({ add: 1 }))?.position, 1);
 });
 
-scenario("another machine does not bond, and both sides say which", async (nodes) => {
+scenario("a member with a different state machine is rejected, and both sides log the two names", async (nodes) => {
   const [ada, bob] = await nodes.join(["ada", "bob"], { expect: 2 });
   const stranger = (await nodes.start("cyd")).groups.join("counter", { expect: 2, machine: Other });
   await Promise.all([ada?.when.online(), bob?.when.online()]);
@@ -278,13 +278,13 @@ scenario("observers that start first wait for the initial members", async (nodes
   await nodes.within(3_000, observer.when.online());
 });
 
-scenario("who joins an open group is in it at once, not after a timeout", async (nodes) => {
+scenario("a node that joins an open group is online without waiting for a timeout", async (nodes) => {
   await nodes.online(["ada", "bob", "cyd"]);
   const [dan] = (await nodes.join(["dan"], { expect: 3 })) as [Counters];
   await nodes.within(400, dan.when.online());
 });
 
-scenario("a leader hands over when it closes; one whose fellows are gone does not wait for them", async (nodes) => {
+scenario("a closing leader transfers leadership, and does not wait for members that are gone", async (nodes) => {
   const groups = await nodes.online(["ada", "bob", "cyd"]);
   // This is far less than the time that a leaving member may wait for the others.
   const limitMs = 200;

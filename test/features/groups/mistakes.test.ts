@@ -17,7 +17,7 @@ scenario(
 );
 
 scenario(
-  "a wrong option of `join` is answered with the right one",
+  "the error for an invalid `join` option shows the fix",
   async (nodes) => {
     const network = await nodes.start("ada");
     const join = network.groups.join.bind(network.groups) as unknown as (...values: unknown[]) => Group;
@@ -53,7 +53,7 @@ scenario(
 );
 
 scenario(
-  "a wrong call of a group is answered with the right one, and has no effect",
+  "an invalid call on a group has no effect, and its error shows the fix",
   async (nodes) => {
     const [group] = await nodes.online(["ada"], { expect: 1 });
     const loose = group as unknown as Loose & { readonly when: Loose };
@@ -112,7 +112,7 @@ scenario(
 );
 
 scenario(
-  "what always worked goes on working",
+  "argument checks still allow detached methods, methods as callbacks, and shared options",
   async (nodes) => {
     const [group] = await nodes.online(["ada"], { expect: 1 });
     if (group === undefined) return;
@@ -140,7 +140,7 @@ scenario(
 );
 
 scenario(
-  "a machine that cannot make its empty state is told from a disk that failed",
+  "a throw while creating the initial state is reported as `bad-option`, not as a disk failure",
   async (nodes) => {
     expectErrors(nodes, "the group's member stopped");
     const network = await nodes.start("ada");
@@ -161,7 +161,7 @@ scenario(
 );
 
 scenario(
-  "a wrong name is told before anybody else is there",
+  "an unknown command or query is rejected without waiting for the group to form",
   async (nodes) => {
     const network = await nodes.start("ada");
     const group = network.groups.join("cron", { expect: 1 }) as unknown as Loose;

@@ -37,7 +37,7 @@ const problemsOf = (nodes: Nodes, name: string): readonly (readonly [string, str
     .problems.map(({ code, message }) => [code, message]);
 
 for (const [at, never] of NAMES.entries()) {
-  scenario(`a group with ${never}, who never leads, opens, and bears the loss of its leader`, async (nodes) => {
+  scenario(`a group in which ${never} never leads opens, and survives the loss of its leader`, async (nodes) => {
     const groups = await new Trio(nodes).found([never]);
     const voter = groups[at] as Counters;
     await nodes.within(10_000, Promise.all(groups.map((group) => group.when.online())));
@@ -66,7 +66,7 @@ scenario("leadership is not transferred to a member that never leads, and the er
 });
 
 scenario(
-  "if only voters are left that never lead, they say so, and go on once somebody else is back",
+  "if the remaining voters never lead, they report `no-candidate` until an eligible one returns",
   async (nodes) => {
     const trio = new Trio(nodes);
     const [ada, bob] = await trio.found(["bob", "cyd"]);
@@ -91,7 +91,7 @@ scenario(
 );
 
 scenario(
-  "if only voters are left that never lead, one of them gives a vote to a member that may, and hands over",
+  "if the remaining voters never lead, one of them promotes an eligible member and transfers leadership to it",
   async (nodes) => {
     const trio = new Trio(nodes);
     const [ada, bob] = await trio.found(["bob", "cyd"]);

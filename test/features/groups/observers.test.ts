@@ -93,31 +93,28 @@ test(`${MANY} observers cost a leader no more than five do`, async () => {
   ok(many.bytes <= few.bytes * 1.1, told);
 });
 
-play(
-  "observers write and read strongly over a bond with the leader that they make when they need it",
-  async (crowd) => {
-    const voters = await found(crowd, 3);
-    const observers = await observe(crowd, 12);
-    await crowd.until(5_000, "online", () => areOnline(observers));
-    await crowd.sleep(12_000);
-    const leads = crowd.nodes[voters.findIndex(({ isLeader }) => isLeader)] as CrowdNode;
-    equal(inside(leads).bonds.length, 2);
-    const results = await Promise.all(observers.map((group) => group.execute({ add: 1 })));
-    deepEqual(
-      results.map(({ position }) => position).sort((a, b) => a - b),
-      observers.map((_, i) => i + 1),
-    );
-    // Each read sees all commands that were acknowledged before it began.
-    for (const group of observers) {
-      const { position } = await (voters[0] as Counters).execute({ add: 1 });
-      equal((await group.query("value")).result, position);
-    }
-    equal(inside(leads).bonds.length, 2 + observers.length);
-    await crowd.sleep(12_000);
-    equal(inside(leads).bonds.length, 2);
-    equal((await observers[0]?.query("value"))?.result, 24);
-  },
-);
+play("observers connect to the leader on demand for writes and strong reads", async (crowd) => {
+  const voters = await found(crowd, 3);
+  const observers = await observe(crowd, 12);
+  await crowd.until(5_000, "online", () => areOnline(observers));
+  await crowd.sleep(12_000);
+  const leads = crowd.nodes[voters.findIndex(({ isLeader }) => isLeader)] as CrowdNode;
+  equal(inside(leads).bonds.length, 2);
+  const results = await Promise.all(observers.map((group) => group.execute({ add: 1 })));
+  deepEqual(
+    results.map(({ position }) => position).sort((a, b) => a - b),
+    observers.map((_, i) => i + 1),
+  );
+  // Each read sees all commands that were acknowledged before it began.
+  for (const group of observers) {
+    const { position } = await (voters[0] as Counters).execute({ add: 1 });
+    equal((await group.query("value")).result, position);
+  }
+  equal(inside(leads).bonds.length, 2 + observers.length);
+  await crowd.sleep(12_000);
+  equal(inside(leads).bonds.length, 2);
+  equal((await observers[0]?.query("value"))?.result, 24);
+});
 
 play("an observer that still uses the previous version delays the agreement on the next", async (crowd) => {
   const join = (name: string, options: RoleOptions, version: number) => {
@@ -181,7 +178,7 @@ play("observers that have nothing to ask leave the leader alone when the group a
   );
 });
 
-play("a lone leader has room for some observers; the others follow those", async (crowd) => {
+play("a sole voter serves a limited number of observers, and the rest follow those observers", async (crowd) => {
   const [leader] = (await found(crowd, 1)) as [Counters];
   await leader.execute({ add: 1 });
   const observers = await observe(crowd, 30);
@@ -215,7 +212,7 @@ play("observers find others when those that they follow die", async (crowd) => {
 });
 
 play(
-  "observers hear of a new leader from those that they follow, and say when there is none",
+  "observers learn of a new leader from the members that they follow, and report when there is none",
   async (crowd) => {
     const voters = await found(crowd, 3);
     const observers = await observe(crowd, 30);

@@ -10,7 +10,7 @@ const told = (nodes: Nodes, node: string): string[] =>
     .map(({ message }) => `: ${message}`);
 
 scenario(
-  "a caller that waits for a group in vain learns what is missing, from the error and the log",
+  "the error and the log explain why a group is offline",
   async (nodes) => {
     const [ada] = await nodes.join(["ada"], { expect: 3 });
     const reason = /: group `counter` is waiting for its initial members: 1 of 3 connected \(`expect`\)/;

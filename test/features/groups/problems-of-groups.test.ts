@@ -9,7 +9,7 @@ import { expectProblem, expectResolved } from "../../support/groups/problem-kit.
 const SEEDS = [1];
 
 scenario(
-  "waiting, voter-lost and no-quorum end once the missing nodes are there",
+  "`waiting`, `voter-lost` and `no-quorum` are resolved once the missing nodes start",
   async (nodes) => {
     const disks = new Map(
       ["ada", "bob", "cyd"].map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]),
@@ -53,7 +53,7 @@ scenario(
 );
 
 scenario(
-  "rival names both, and ends once one of them is discarded",
+  "`rival` names both incarnations, and is resolved once one is discarded",
   async (nodes) => {
     const error =
       "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
@@ -84,7 +84,7 @@ scenario(
 );
 
 scenario(
-  "storage-full ends once there is room again",
+  "`storage-full` is resolved once there is disk space again",
   async (nodes) => {
     const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
     const group = (await nodes.start("ada", { disk })).groups.join("counter", { expect: 1, machine: Counter });
@@ -106,7 +106,7 @@ scenario(
 );
 
 scenario(
-  "ended has the error, and is over once the node has joined again",
+  "`ended` includes the error, and is resolved once the node joins again",
   async (nodes) => {
     expectErrors(nodes, "the group's member stopped");
     let isBroken = true;

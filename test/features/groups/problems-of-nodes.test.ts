@@ -9,7 +9,7 @@ const SEEDS = [1];
 const secret = "the secret of this network";
 
 scenario(
-  "refused ends once both have the same secret, and no-bootstrap once somebody is there",
+  "`refused` is resolved once the secrets match, and `no-bootstrap` once a node starts at that address",
   async (nodes) => {
     // No node has the third address until cyd starts.
     await nodes.start("ada", { secret, bootstrap: "10.0.0.3:7000" });
@@ -89,7 +89,7 @@ scenario(
 
 for (const aheadS of [60, 75, 90]) {
   scenario(
-    `a clock that stays ${aheadS} s ahead is told to both nodes all the time`,
+    `both nodes keep reporting a clock that stays ${aheadS} s ahead`,
     async (nodes) => {
       await nodes.start("ada");
       nodes.world.env("bob");
@@ -136,7 +136,7 @@ scenario(
 );
 
 scenario(
-  "unreachable is told to who cannot reach a peer, and ends once it tells another address",
+  "`unreachable` is reported on both sides, and is resolved once the peer advertises a working address",
   async (nodes) => {
     const Ticks = defineStream("ticks");
     const identitySeed = hashBytes("ada keeps her key");
@@ -168,7 +168,7 @@ scenario(
 );
 
 scenario(
-  "unreachable is not told of a dead peer that a newcomer has only heard of",
+  "a new node does not report `unreachable` for a dead peer that it knows only from gossip",
   async (nodes) => {
     for (const name of ["ada", "bob"]) await nodes.start(name);
     await nodes.network("ada").discovery.when.found({ minimumOf: 1 });

@@ -159,7 +159,7 @@ scenario("a node that resumes after a freeze gets time to reconnect before it lo
 });
 
 scenario(
-  "the log tells at once that a voter was killed, and of one that closed only if it stays away",
+  "a killed voter is logged immediately, and one that closed gracefully only if it stays away",
   async (nodes) => {
     const start = async (nodeName: string): Promise<Network> => {
       const disk = new SimDisk(nodeName, nodes.world.random.fork(nodeName));

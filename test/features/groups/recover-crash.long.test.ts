@@ -66,7 +66,7 @@ async function play(at: number): Promise<{ readonly steps: number; readonly isLa
   });
 }
 
-test("a death at each call to the disk leaves the old group or the new one, and nothing is lost", async () => {
+test("a crash at any disk call leaves the old group or the new one, and loses nothing", async () => {
   const { steps } = await play(0);
   ok(steps > 20, `${steps} calls`);
   let [earlier, later] = [0, 0];

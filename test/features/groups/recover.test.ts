@@ -211,9 +211,10 @@ async function askAtOnce(cast: Cast, nodes: Nodes, bootstrap?: readonly string[]
   equal(await countOf(groups[2] as Counters), 5);
 }
 
-play("called at once after a restart of all, it waits until it sees the others, and is refused", askAtOnce);
-play("the same holds on a node that has no bootstrap address but is discovered", (cast, nodes) =>
-  askAtOnce(cast, nodes, []),
+play("right after a full restart, `recover` waits to discover the other members, and is then rejected", askAtOnce);
+play(
+  "`recover` also waits after a full restart on a node that has no bootstrap address but is discovered",
+  (cast, nodes) => askAtOnce(cast, nodes, []),
 );
 
 play("restarted alone, it reports no quorum, and recovers only with force", async (cast, nodes) => {
@@ -235,19 +236,22 @@ play("restarted alone, it reports no quorum, and recovers only with force", asyn
   equal(await countOf(again), 5);
 });
 
-play("forced, it waits for its own store all the same, and for no longer than its signal", async (cast, nodes) => {
-  const { ada } = await cast.group(["cyd", "bob", "ada"]);
-  await ada.execute({ add: 5 });
-  cast.kill("ada", "bob", "cyd");
-  const again = await cast.start("ada");
-  const controller = new AbortController();
-  const aborted = rejects(again.recover({ ...ACCEPTED, signal: controller.signal }), { name: "AbortError" });
-  await nodes.sleep(100);
-  controller.abort();
-  await aborted;
-  cast.kill("ada");
-  await nodes.within(10_000, (await cast.start("ada")).recover({ ...ACCEPTED, force: true }));
-});
+play(
+  "right after a restart, `recover` can be aborted, and waits for its own store even with `force`",
+  async (cast, nodes) => {
+    const { ada } = await cast.group(["cyd", "bob", "ada"]);
+    await ada.execute({ add: 5 });
+    cast.kill("ada", "bob", "cyd");
+    const again = await cast.start("ada");
+    const controller = new AbortController();
+    const aborted = rejects(again.recover({ ...ACCEPTED, signal: controller.signal }), { name: "AbortError" });
+    await nodes.sleep(100);
+    controller.abort();
+    await aborted;
+    cast.kill("ada");
+    await nodes.within(10_000, (await cast.start("ada")).recover({ ...ACCEPTED, force: true }));
+  },
+);
 
 const RIVAL =
   "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
@@ -301,7 +305,7 @@ play(
   },
 );
 
-play("forced, it begins from an older log: the newer one stays, and is a rival", async (cast, nodes) => {
+play("a forced recovery from an older log leaves the newer log in place, as a `rival`", async (cast, nodes) => {
   expectErrors(nodes, RIVAL);
   const { ada } = await five(cast);
   cast.kill("eve");
@@ -334,7 +338,7 @@ play("two survivors that are forced to recover at once are rivals, and both serv
   await nodes.sleep(2_000);
 });
 
-play("a survivor that sees another one recovered does not, and starts over there", async (cast, nodes) => {
+play("a survivor rejects `recover` once another has recovered the group, and joins that group", async (cast, nodes) => {
   const { dan, eve } = await five(cast);
   cast.kill("ada", "bob", "cyd");
   await nodes.within(20_000, Promise.all([dan.when.noQuorum(), eve.when.noQuorum()]));
@@ -373,7 +377,7 @@ play("what was not committed is carried over, and a command under way is applied
   equal((await nodes.within(10_000, later)).result, 1_113);
 });
 
-play("receipts of before say what became of their commands", async (cast, nodes) => {
+play("a receipt from before the recovery still yields its command's outcome", async (cast, nodes) => {
   const { ada } = await cast.group(["ada", "bob", "cyd"]);
   await ada.execute({ add: 1 });
   await ada.transferLeadership(nodes.network("ada").peerId);
@@ -390,7 +394,7 @@ play("receipts of before say what became of their commands", async (cast, nodes)
   equal(await countOf(ada), 11);
 });
 
-play("a disk without room for the opening of the new store is waited for", async (_, nodes) => {
+play("a recovery waits for disk space to open the new store", async (_, nodes) => {
   const disk = new SimDisk("ada", nodes.world.random.fork("disk/ada"));
   const inner = disk.storage(nodes.world.env("ada"));
   let openings = 0;
@@ -410,7 +414,7 @@ play("a disk without room for the opening of the new store is waited for", async
   equal((await ada.execute({ add: 1 })).result, 6);
 });
 
-play("a disk that refuses the exchange of the stores for a moment delays a recovery", async (_, nodes) => {
+play("a recovery retries if replacing the store fails temporarily", async (_, nodes) => {
   const inner = new SimDisk("ada", nodes.world.random.fork("disk/ada")).storage(nodes.world.env("ada"));
   let refusals = 0;
   const storage: StorageFactory = {

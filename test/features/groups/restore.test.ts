@@ -62,7 +62,7 @@ async function stateOf(nodes: Nodes, group: Counters): Promise<readonly number[]
 const SEEDS = [1];
 
 scenario(
-  "a node that dies between its store and the end of the backup has the state once",
+  "a node that crashes between storing a backup's state and deleting the backup restores it only once",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);
@@ -233,7 +233,7 @@ scenario(
 );
 
 scenario(
-  "a group that comes into sight while the state is written is followed",
+  "a node that discovers an existing group during a restore joins that group",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);
@@ -255,7 +255,7 @@ scenario(
 );
 
 scenario(
-  "a backup that was replaced while the former one was written is the one that counts",
+  "if the backup is replaced while its state is being stored, the new backup is restored",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);
@@ -272,7 +272,7 @@ scenario(
 );
 
 scenario(
-  "a backup that comes while the state of the former one is loaded is kept",
+  "a backup that arrives while the previous one's state is loading is kept, but not restored",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);

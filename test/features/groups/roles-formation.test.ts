@@ -44,7 +44,7 @@ async function serveInRotation(nodes: Nodes, slownessMs: number): Promise<void> 
 }
 
 scenario(
-  "newcomers found nothing between the two proofs of a refused member that rotates its secret",
+  "new nodes form no group between the two proofs of a rejected member that is rotating its secret",
   async (nodes) => {
     await serveInRotation(nodes, 300);
     for (const name of ["bob", "cyd"]) await member(nodes, name, ALL, { expect: 2, secret: OLD });

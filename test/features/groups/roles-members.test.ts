@@ -46,23 +46,20 @@ scenario(
   },
 );
 
-scenario(
-  "refused nodes do not found a rival among themselves, also while the member that refused them restarts",
-  async (nodes) => {
-    await initialMembers(nodes, ["ada"]);
-    await member(nodes, "bob", [], { require: undefined });
-    await nodes.sleep(2_000);
-    await member(nodes, "cyd", [], { require: undefined });
-    await nodes.sleep(2_000);
-    await nodes.network("ada").close();
-    await member(nodes, "dan", [], { require: undefined });
-    await nodes.sleep(20_000);
-    for (const name of ["bob", "cyd"]) equal(inspected(nodes, name).incarnation, undefined, name);
-  },
-);
+scenario("rejected nodes form no second group, even while the member that rejected them is down", async (nodes) => {
+  await initialMembers(nodes, ["ada"]);
+  await member(nodes, "bob", [], { require: undefined });
+  await nodes.sleep(2_000);
+  await member(nodes, "cyd", [], { require: undefined });
+  await nodes.sleep(2_000);
+  await nodes.network("ada").close();
+  await member(nodes, "dan", [], { require: undefined });
+  await nodes.sleep(20_000);
+  for (const name of ["bob", "cyd"]) equal(inspected(nodes, name).incarnation, undefined, name);
+});
 
 scenario(
-  "a member that ceases to fit is cut at once, reads nothing more, and its vote goes to a spare",
+  "a member that no longer satisfies `require` is disconnected immediately, and a learner gets its vote",
   async (nodes) => {
     const { ada, cyd } = await initialMembers(nodes, ["ada", "bob", "cyd"]);
     const dan = await member(nodes, "dan", ALL);
@@ -163,7 +160,7 @@ scenario(
   [1],
 );
 
-scenario("nodes that come with a rule found no second group beside members that lack its tag", async (nodes) => {
+scenario("a new node with a rule forms no second group next to members that lack the required tag", async (nodes) => {
   const { ada } = await initialMembers(nodes, ["ada"], { require: undefined });
   retag(nodes, "ada", []);
   await ada.execute({ add: 7 });
@@ -176,16 +173,13 @@ scenario("nodes that come with a rule found no second group beside members that 
   equal(await counted(late, "strong"), 7);
 });
 
-scenario(
-  "neither a refused node that waits, nor an observer with a stricter rule, keeps a group from beginning",
-  async (nodes) => {
-    await member(nodes, "strict", [], { expect: 3 });
-    await member(nodes, "lax", [], { expect: 3, require: undefined });
-    await member(nodes, "watcher", ALL, { leadership: "observer", require: { tags: "other" } });
-    const { ada } = await initialMembers(nodes, ["ada", "bob", "cyd"]);
-    equal((await ada.execute({ add: 1 })).result, 1);
-  },
-);
+scenario("neither a rejected node nor an observer with a stricter rule keeps a group from forming", async (nodes) => {
+  await member(nodes, "strict", [], { expect: 3 });
+  await member(nodes, "lax", [], { expect: 3, require: undefined });
+  await member(nodes, "watcher", ALL, { leadership: "observer", require: { tags: "other" } });
+  const { ada } = await initialMembers(nodes, ["ada", "bob", "cyd"]);
+  equal((await ada.execute({ add: 1 })).result, 1);
+});
 
 scenario(
   "a new node forms no second group next to a member that it rejects and that cannot validate it",
@@ -220,7 +214,7 @@ scenario(
   },
 );
 
-scenario("a refused node that may serve the group lets `recover` go on only with `force`", async (nodes) => {
+scenario("`recover` needs `force` while a rejected node may still be serving the group", async (nodes) => {
   const { ada } = (await initialMembers(nodes, ["ada", "bob", "cyd"])) as { ada: Counters };
   const out = await member(nodes, "out", ALL, { require: undefined });
   await nodes.within(10_000, out.when.online());

@@ -23,7 +23,7 @@ const NAMES = ["ada", "bob", "cyd"] as const;
 const bondTimes = (nodes: Nodes): number[] =>
   NAMES.flatMap((name) => inspected(nodes, name).bonds.map(({ sinceUs }) => sinceUs));
 
-scenario("a group's secret is rotated in three steps under load, and no bond is cut", async (nodes) => {
+scenario("a group's secret is rotated in three steps under load, without closing a connection", async (nodes) => {
   const groups = await initialMembers(nodes, NAMES, { secret: OLD });
   await nodes.sleep(2_000);
   const [times, term] = [bondTimes(nodes), groups.ada.term];
@@ -98,17 +98,20 @@ scenario("a running group gets a rule on one member after the other, and loses i
 });
 
 for (const how of ["group", "network"] as const) {
-  scenario(`\`${how}.update({})\` asks a \`where\` again, and a revoked member is cut at once`, async (nodes) => {
-    const banned = new Set<PeerId>();
-    const require = { where: ({ id }: { id: PeerId }) => !banned.has(id) };
-    const { ada } = await initialMembers(nodes, ["ada"], { require });
-    await (await member(nodes, "bob", [], { leadership: "observer", require: undefined })).when.online();
-    banned.add(idOf(nodes, "bob"));
-    await (how === "group" ? ada : nodes.network("ada")).update({});
-    await ada.execute({ add: 1 });
-    await nodes.sleep(20_000);
-    deepEqual([inspected(nodes, "bob").bonds, inspected(nodes, "bob").position], [[], 0]);
-  });
+  scenario(
+    `\`${how}.update({})\` evaluates \`where\` again, and immediately disconnects a revoked member`,
+    async (nodes) => {
+      const banned = new Set<PeerId>();
+      const require = { where: ({ id }: { id: PeerId }) => !banned.has(id) };
+      const { ada } = await initialMembers(nodes, ["ada"], { require });
+      await (await member(nodes, "bob", [], { leadership: "observer", require: undefined })).when.online();
+      banned.add(idOf(nodes, "bob"));
+      await (how === "group" ? ada : nodes.network("ada")).update({});
+      await ada.execute({ add: 1 });
+      await nodes.sleep(20_000);
+      deepEqual([inspected(nodes, "bob").bonds, inspected(nodes, "bob").position], [[], 0]);
+    },
+  );
 }
 
 scenario(
@@ -135,7 +138,7 @@ scenario(
 );
 
 scenario(
-  "members of a network with `require` found one group, and a refusal until their entries are known is no problem",
+  "members of a network with `require` form one group, and rejections during discovery leave no problem",
   async (nodes) => {
     const node = { require: { ticket: new BadgeValidator() }, tickets: badge };
     const names = [...NAMES, "dan", "eve"];

@@ -31,7 +31,7 @@ async function untilVoters(nodes: Nodes, group: Counters, wanted: readonly strin
   return least;
 }
 
-scenario("only members that fit `vote` found the group, and the others are ready without a vote", async (nodes) => {
+scenario("only members that satisfy `vote` form the group, and the others are ready without a vote", async (nodes) => {
   const strict = await member(nodes, "strict", WRITER, { expect: 1 });
   await member(nodes, "lax", WRITER, { require: undefined });
   const ada = await member(nodes, "ada", ALL);
@@ -50,7 +50,7 @@ scenario("only members that fit `vote` found the group, and the others are ready
 
 for (const count of [1, 3, 5]) {
   scenario(
-    `the leader of ${count} ceases to fit: it keeps its vote until a successor has one, and hands over`,
+    `a leader of ${count} that no longer satisfies \`vote\` keeps its vote until a successor has one, and steps down`,
     async (nodes) => {
       const names = NAMES.slice(0, count);
       const { ada } = (await initialMembers(nodes, names)) as { ada: Counters };
@@ -74,7 +74,7 @@ for (const count of [1, 3, 5]) {
 }
 
 scenario(
-  "a rule that no voter fits costs no vote, and the voters are replaced one by one as members come that fit",
+  "voters keep their votes if none satisfies the rule, and are replaced one by one as eligible members join",
   async (nodes) => {
     const old = ["ada", "bob", "cyd"];
     const { ada } = await initialMembers(nodes, old, { maxVoters: 3 });
@@ -87,7 +87,7 @@ scenario(
 );
 
 scenario(
-  "a voter that fits again after its successor came leaves the group with no more than `maxVoters`",
+  "the group returns to `maxVoters` if a voter becomes eligible again after its successor was promoted",
   async (nodes) => {
     const { ada } = await initialMembers(nodes, ["ada"], { maxVoters: 1 });
     await member(nodes, "bob", ALL, { maxVoters: 1 });

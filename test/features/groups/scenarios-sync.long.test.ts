@@ -141,14 +141,14 @@ for (const [initial, extra, batch] of during) {
   }
 }
 
-play("empty: nothing to be had, and that is had", async (nodes) => {
+play("empty: a late reader syncs an empty state", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   const late = await read(nodes, "late");
   await nodes.within(5_000, late.when.online());
   await converge(nodes, [writer, reader, late], 2_000, 0);
 });
 
-play("single_entry: one item, for one that comes late", async (nodes) => {
+play("single_entry: a late reader gets the only item", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await writer.execute({ put: [["only", "one"]] });
   const late = await read(nodes, "late");
@@ -156,7 +156,7 @@ play("single_entry: one item, for one that comes late", async (nodes) => {
   equal((await late.query({ get: "only" }, { consistency: "weak" })).result, "one");
 });
 
-play("reader_before_writer: it waits, and gets all", async (nodes) => {
+play("reader_before_writer: the reader waits for the writer, and then gets every item", async (nodes) => {
   const reader = await read(nodes, "reader");
   await nodes.sleep(3_000);
   equal(reader.state, "joining");

@@ -79,7 +79,7 @@ scenario(
   },
 );
 
-scenario("2, continued: another machine under the same name is the same group, and does not bond", async (nodes) => {
+scenario("members with different state machines have the same group id, but do not connect", async (nodes) => {
   const [n0, n1] = await four(nodes);
   const counter = n0.groups.join("store", { expect: 2, machine: Counter });
   const nothing = n1.groups.join("store", { expect: 2 });
@@ -94,7 +94,7 @@ scenario("2, continued: another machine under the same name is the same group, a
   }
 });
 
-scenario("2, continued: another codec does not bond either", async (nodes) => {
+scenario("members with different codecs do not connect", async (nodes) => {
   const [n0, n1] = await four(nodes);
   const text = (name: string) => ({
     name,
@@ -200,7 +200,7 @@ scenario(
 );
 
 scenario(
-  "rivals_with_different_log_pos: what was acknowledged is never given up, so they stay two, and say so",
+  "rivals_with_different_log_pos: two groups with acknowledged writes stay separate, and report the split brain",
   async (nodes) => {
     const names = ["n0", "n1", "n2"];
     nodes.invariants.allowRivals();
@@ -260,7 +260,7 @@ scenario(
 );
 
 scenario(
-  "who discards a group joins the other one, though it reaches a member of the discarded one first",
+  "a member that discards an incarnation joins the other one, even if it reaches the discarded one first",
   async (nodes) => {
     expectErrors(nodes, ...[1, 2, 3, 4].map(() => RIVAL_MESSAGE));
     nodes.invariants.allowRivals();
@@ -290,7 +290,7 @@ function incarnationOf(nodes: Nodes, name: string): string {
   return group.incarnation;
 }
 
-scenario("16, with a secret: who has the same one bonds", async (nodes) => {
+scenario("members with the same secret connect", async (nodes) => {
   const [n0, n1] = await four(nodes);
   const groups = [n0, n1].map((network) => network.groups.join("store", { expect: 2, secret: SECRET }));
   equal(groups[0]?.id, groups[1]?.id);
@@ -303,7 +303,7 @@ for (const [what, there] of [
   ["with another", "another secret altogether"],
 ] as const) {
   scenario(
-    `mismatched, with a secret on one side, and ${what} on the other: no bond, and both sides say why`,
+    `members with a secret on one side and ${what} on the other do not connect, and both log why`,
     async (nodes) => {
       const [n0, n1] = await four(nodes);
       const here = n0.groups.join("store", { expect: 2, secret: SECRET });

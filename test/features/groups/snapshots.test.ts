@@ -92,7 +92,7 @@ scenario("a reader that comes late is given a snapshot and what follows it, and 
   deepEqual(await all(cyd), await all(ada));
 });
 
-scenario("snapshots of one place are equal on all members, byte for byte", async (nodes) => {
+scenario("snapshots at the same index are byte-identical on all members", async (nodes) => {
   const disks = ["ada", "bob", "cyd"].map((name) => new SimDisk(name, nodes.world.random.fork(name)));
   const groups: Shops[] = [];
   for (const disk of disks) {

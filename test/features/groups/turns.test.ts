@@ -2,7 +2,7 @@ import { ok } from "node:assert/strict";
 import { test } from "node:test";
 import { defineMap, Network } from "../../../src/index.ts";
 
-test("a program that writes in a loop to a lone member in memory leaves timers their turn", async () => {
+test("writing in a loop to a sole in-memory member does not starve timers", async () => {
   await using network = await Network.create("turns", { logger: false });
   const group = network.collections.join("counters", { expect: 1 });
   await group.when.online();

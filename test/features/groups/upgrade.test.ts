@@ -113,7 +113,7 @@ const noBond = (nodes: Nodes): string[] =>
     .map(({ node, fields }) => `${node} ${fields.reason}`);
 
 scenario(
-  "a machine is upgraded one node at a time; each version leads, and a command comes when all have it",
+  "a rolling upgrade works under a leader of either version, and enables a new command once all members have it",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     const ada = await deploys.join("ada", Old);
@@ -180,7 +180,7 @@ const versionOf = (nodes: Nodes, name: string): number | undefined =>
   (nodes.network(name).inspect().groups[0] as { agreed?: { version: number } }).agreed?.version;
 
 scenario(
-  "a voter that goes back to old code stores and votes, but applies nothing and takes nothing",
+  "a voter that is rolled back to an old version still stores and votes, but neither applies nor accepts commands",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     const groups: News[] = [];
@@ -353,7 +353,7 @@ for (const [what, older, newer] of [
 ] as const) {
   for (const isDurable of [true, false]) {
     scenario(
-      `a new version of a machine with ${what} is taken back before it is agreed on, ${isDurable ? "on disk" : "in memory"}: the former build reads the snapshots`,
+      `a new version with ${what} is rolled back before it is agreed on, ${isDurable ? "on disk" : "in memory"}: the previous build reads the snapshots`,
       async (nodes) => {
         const deploys = new Deploys(nodes, isDurable);
         const [first] = await deploys.found(NAMES, older as typeof Basic, THIS_CODE);
@@ -409,7 +409,7 @@ scenario(
 );
 
 scenario(
-  "a new command is agreed on when it is first sent: by all that know it, those included that are down; never while a member lacks it",
+  "a new command is agreed on at its first use, and only if all members support it, including those that are down",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     await deploys.found(NAMES, Basic);
@@ -507,7 +507,7 @@ const reasons = (nodes: Nodes): unknown[] =>
     .map(({ fields }) => (fields.cause as Error).message);
 
 scenario(
-  "a new group takes values as programs have them: in its first command, in results, in its state and to a member that comes later",
+  "a new group accepts everyday JavaScript values in its first commands, results, state and snapshots",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     const groups: Group<typeof Shop>[] = [];

@@ -49,7 +49,7 @@ scenario(
   },
 );
 
-scenario("one that joins a pair makes it three; a fourth waits for a fifth", async (nodes) => {
+scenario("a third member becomes a voter, but a fourth stays a learner until a fifth joins", async (nodes) => {
   const pair = await nodes.online(["ada", "bob"], { expect: 2 });
   const [cyd] = (await nodes.join(["cyd"], { expect: 2 })) as [Counters];
   await nodes.within(
@@ -67,7 +67,7 @@ scenario("one that joins a pair makes it three; a fourth waits for a fifth", asy
   );
 });
 
-scenario("a dead voter is replaced when somebody can follow it, and not before", async (nodes) => {
+scenario("a dead voter is replaced only once a successor is available", async (nodes) => {
   const tuning = { removeDeadAfterMs: 3_000 };
   const [ada, bob] = (await nodes.online(["ada", "bob", "cyd"], { expect: 3, tuning })) as [Counters, Counters];
   await ada.execute({ add: 1 });
@@ -88,7 +88,7 @@ scenario("a dead voter is replaced when somebody can follow it, and not before",
 });
 
 scenario(
-  "a dead voter is replaced under load, too: more is committed in a second than a spare may lack",
+  "a dead voter is replaced even if more entries are committed per second than a learner may lag",
   async (nodes) => {
     const tuning = { removeDeadAfterMs: 1_000 };
     const [ada, bob] = (await nodes.online(["ada", "bob", "cyd"], { expect: 3, tuning })) as [Counters, Counters];
@@ -152,18 +152,15 @@ async function promoted(nodes: Nodes, leader: string, names: readonly string[]):
 type Inspected = { readonly voters: readonly string[]; readonly role: string };
 
 for (const how of ["leave", "close"] as const) {
-  scenario(
-    `${how}: by a reader that was just given a vote, and does not know it: the vote is taken back`,
-    async (nodes) => {
-      const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
-      await ada.execute({ add: 1 });
-      const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
-      const name = await nodes.within(10_000, promoted(nodes, "ada", ["bob", "cyd"]));
-      await nodes.within(1_000, (name === "bob" ? bob : cyd)[how]());
-      equal((await nodes.within(1_000, ada.execute({ add: 1 }))).result, 2);
-      equal(votersOf(ada), 1);
-    },
-  );
+  scenario(`${how}: a learner that does not know of its promotion yet still gives up the vote`, async (nodes) => {
+    const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
+    await ada.execute({ add: 1 });
+    const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
+    const name = await nodes.within(10_000, promoted(nodes, "ada", ["bob", "cyd"]));
+    await nodes.within(1_000, (name === "bob" ? bob : cyd)[how]());
+    equal((await nodes.within(1_000, ada.execute({ add: 1 }))).result, 2);
+    equal(votersOf(ada), 1);
+  });
 
   scenario(`${how}: by a learner takes a moment, and no time if no leader is reachable`, async (nodes) => {
     const [ada] = (await nodes.online(["ada", "bob", "cyd"], { expect: 3 })) as [Counters];
@@ -180,7 +177,7 @@ for (const how of ["leave", "close"] as const) {
   });
 }
 
-scenario("leadership is transferred on request, by anybody, to whom they like", async (nodes) => {
+scenario("any member can request a leadership transfer, with or without a target", async (nodes) => {
   const groups = (await nodes.online(["ada", "bob", "cyd"], { expect: 3 })) as [Counters, Counters, Counters];
   const leader = leaderOf(groups);
   const [one, other] = groups.filter((group) => group !== leader) as [Counters, Counters];
@@ -246,7 +243,7 @@ scenario(
 );
 
 scenario(
-  "a machine with a voter and a spare loses its power: the vote never goes to the dead spare, whose link looks up for seconds",
+  "if a voter and a learner lose power together, the dead learner is not promoted while its link still seems up",
   async (nodes) => {
     const groups = await nodes.online(["ada", "bob", "cyd"], { expect: 3 });
     const spares = (await nodes.join(["dan"], { expect: 3 })) as [Counters];

@@ -227,7 +227,7 @@ const steps = fc.array(
 );
 
 describe("a state under an overlay", () => {
-  test("shows any program what the state itself would, and stays untouched", () => {
+  test("behaves like the real state for any sequence of operations, and is not modified", () => {
     fc.assert(
       fc.property(states, steps, (state, program) => {
         const before = look(state);
@@ -241,7 +241,7 @@ describe("a state under an overlay", () => {
     );
   });
 
-  test("costs what is done, not what it holds", () => {
+  test("costs work in proportion to the operations, not to its size", () => {
     const entries = Array.from({ length: 100_000 }, (_, id) => [id, { id }] as const);
     const state = {
       map: new Map(entries),

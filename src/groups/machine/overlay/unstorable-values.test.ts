@@ -49,7 +49,7 @@ describe("what a command leaves in a state", () => {
     );
   });
 
-  it("may be any plain data, parts of the state itself, and what is gone at the end", () => {
+  it("may be any plain data or part of the state, and temporary values are ignored", () => {
     const plain = (shop: Shop): void => {
       shop.last = { of: shop.byId, and: [shop.orders, shop.open], at: new Date(1), bytes: new Float32Array(2) };
       shop.orders.unshift(new Map([[{ a: 1 }, new Set([null, undefined, Number.NaN, 2n ** 80n])]]));

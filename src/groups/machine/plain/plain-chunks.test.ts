@@ -71,7 +71,7 @@ describe("a plain state in pieces", () => {
     equal(String((kept as { when: Date }).when), "Invalid Date");
   });
 
-  it("is made as its pieces come, and is itself what an intake returns", () => {
+  it("is built incrementally, and is returned without a copy", () => {
     const intake = new PlainStateBuilder();
     for (const piece of plainChunks({ list: [1, 2], table: new Map([["a", { b: null }]]) })) {
       throws(() => intake.take(), DecodeError);
@@ -83,7 +83,7 @@ describe("a plain state in pieces", () => {
     deepEqual([...intake], [...plainChunks(state)]);
   });
 
-  it("has small pieces, though it be large and lopsided", () => {
+  it("has small pieces even if it is large and unbalanced", () => {
     const items = new Map(Array.from({ length: 5_000 }, (_, i) => [`key ${i}`, { at: i, tags: ["a", "b"] }]));
     const list = Array.from({ length: 3_000 }, (_, i) => i);
     const { copy: again, pieces } = copy({
@@ -98,7 +98,7 @@ describe("a plain state in pieces", () => {
     ok(others.every(({ length }) => length < 16_000));
   });
 
-  it("of large sets, of arrays with few items, and of another realm comes back as well, however deep it is", () => {
+  it("round-trips with large sets, sparse arrays, objects of another realm, and deep nesting", () => {
     const ids = new Set(Array.from({ length: 3_000 }, (_, i) => `id ${i}`));
     const byId: unknown[] = [];
     for (const id of [3, 70_000, 4_000_000_000]) byId[id] = { id };
@@ -160,7 +160,7 @@ describe("a plain state in pieces", () => {
     for (const [state, message] of rows) match(refusal(state), message);
   });
 
-  it("that holds itself is refused by name, instead of being written without end", () => {
+  it("is rejected with the path of a circular reference", () => {
     const root: { name: string; children: unknown[] } = { name: "root", children: [] };
     root.children.push({ name: "a", parent: root });
     match(refusal({ root }), /^state\.root\.children\[0\]\.parent is a circular reference/);

@@ -91,7 +91,7 @@ describe("a copy of plain data", () => {
     equal(levels, 100_000);
   });
 
-  test("hands on what is no plain data, also within plain data", () => {
+  test("keeps values that are not plain data by reference, even nested ones", () => {
     const thing = new Thing();
     const call = (): number => 1;
     equal(copyOf(thing), thing);
@@ -127,7 +127,7 @@ describe("a copy of plain data", () => {
     equal(copyOf("a-b".match(/(?<first>\w)/))?.groups?.["first"], "a");
   });
 
-  test("takes a field `__proto__` for a field", () => {
+  test("treats `__proto__` as an ordinary field", () => {
     const value = JSON.parse('{"__proto__":{"a":1}}') as object;
     const copy = copyOf(value);
     deepEqual(Object.keys(copy), ["__proto__"]);
