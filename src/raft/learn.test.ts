@@ -43,8 +43,8 @@ function messagesOf({ send, sendAfterPersist }: Ready): number {
   return send.length + sendAfterPersist.length;
 }
 
-describe("learnt entries", () => {
-  it("end a campaign: its ballot counts the voters of the log that it began with", () => {
+describe("entries fetched from other members", () => {
+  it("end a campaign, because its ballot counts the voters of the previous log", () => {
     const [dan, eve] = ["dan" as MemberId, "eve" as MemberId];
     const vote = (from: MemberId, granted: boolean): Input => ({
       type: "message",
@@ -71,7 +71,7 @@ describe("learnt entries", () => {
     deepEqual(candidate.hardState, { term: 2, votedFor: ada });
   });
 
-  it("continue the log, are written, committed as far as both say, and not acknowledged", () => {
+  it("are appended, persisted and committed up to the source's commit index, without an acknowledgement", () => {
     const reader = raft([voters(1, 1, bob)]);
     const ready = reader.step([learn([1, 1], [entry(2, 3), entry(3, 3)], 2)]);
     deepEqual(
@@ -97,7 +97,7 @@ describe("learnt entries", () => {
     deepEqual(reader.step([learn([1, 1], [entry(2, 1), entry(3, 1)], 3)]).committed, [entry(3, 1)]);
   });
 
-  it("cut a tail that was never committed, and bring back the voters before it", () => {
+  it("truncate an uncommitted tail, including its changes to the voters", () => {
     const removed = raft([voters(1, 1, ada, bob, cyd), entry(2, 1), voters(3, 2, ada, bob), entry(4, 2)]);
     deepEqual(removed.voters, [ada, bob]);
     const ready = removed.step([learn([2, 1], [voters(3, 3, bob, cyd)], 3)]);
@@ -106,7 +106,7 @@ describe("learnt entries", () => {
     equal(removed.last.index, 3);
   });
 
-  it("are refused where the log does not hold the place before them", () => {
+  it("are rejected if the log lacks the preceding entry", () => {
     const reader = raft([voters(1, 1, bob), entry(2, 1)]);
     for (const input of [learn([2, 2], [entry(3, 2)], 3), learn([5, 1], [entry(6, 1)], 6)]) {
       const ready = reader.step([input]);

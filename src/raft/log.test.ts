@@ -19,7 +19,7 @@ function logOf(list: readonly number[]): Log {
   return new Log({ index: 0, term: 0 }, entriesOf(list));
 }
 
-test("where two logs may agree at the latest is found as by walking back", () => {
+test("`lastNotAbove` finds the same index as a linear search", () => {
   fc.assert(
     fc.property(terms, fc.nat(15), fc.nat(20), (list, index, term) => {
       const log = logOf(list);
@@ -53,7 +53,7 @@ test("a log behaves like an array that is appended to and cut", () => {
   );
 });
 
-test("a batch ends by count, by bytes or with the log, and never is empty before the end", () => {
+test("a batch respects its count and byte limits, and is empty only past the end of the log", () => {
   fc.assert(
     fc.property(
       terms,
@@ -73,7 +73,7 @@ test("a batch ends by count, by bytes or with the log, and never is empty before
   );
 });
 
-test("a log that begins after a snapshot knows the place before it, and nothing earlier", () => {
+test("a compacted log knows the index and term of its snapshot, and nothing earlier", () => {
   const log = new Log({ index: 5, term: 2 }, entriesOf([2, 3], 6));
   deepEqual([log.termAt(4), log.termAt(5), log.termAt(6), log.termAt(8)], [undefined, 2, 2, undefined]);
   deepEqual(log.lastNotAbove({ index: 9, term: 1 }), { index: 5, term: 2 });
@@ -89,7 +89,7 @@ test("the better log is that of the later term, then the longer one", () => {
   equal(isBehind({ index: 2, term: 2 }, { index: 2, term: 2 }), false);
 });
 
-test("an append that fits makes the follower's log the leader's, up to its end, and cuts only what differs", () => {
+test("an accepted append makes the follower's log match the leader's, and truncates only conflicting entries", () => {
   fc.assert(
     fc.property(terms, terms, fc.nat(12), fc.nat(12), (ours, theirs, start, length) => {
       const follower = logOf(ours);

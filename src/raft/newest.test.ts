@@ -21,18 +21,18 @@ test("a pending acknowledgement is replaced by a later one of its term, because 
   deepEqual(waiting, [to(BOB, reply(2, 5, 30))], "what was handed out stays as it was");
 });
 
-test("of another term only the later one is true", () => {
+test("an acknowledgement of a later term replaces a pending one, even with a lower index", () => {
   deepEqual(mergePendingMessages([to(BOB, reply(2, 5, 30))], [to(BOB, reply(3, 1, 10))]), [to(BOB, reply(3, 1, 10))]);
 });
 
-test("a refusal and an acceptance, a vote and an answer, and what is for others stay beside each other", () => {
+test("pending messages of different kinds, or to different peers, are all kept", () => {
   const refused = reply(2, 4, 40, { index: 30, term: 1 });
   const vote: RaftMessage = { type: "vote-reply", term: 2, granted: true };
   const waiting = [to(BOB, vote), to(BOB, refused), to(CYD, reply(2, 0, 9, { index: 1, term: 1 }))];
   deepEqual(mergePendingMessages(waiting, [to(BOB, reply(2, 5, 30))]), [...waiting, to(BOB, reply(2, 5, 30))]);
 });
 
-test("a later vote, and a later refusal, take the place of earlier ones", () => {
+test("a later vote reply or rejection replaces a pending one", () => {
   const waiting: Envelope[] = [
     to(BOB, { type: "vote-reply", term: 2, granted: true }),
     to(BOB, reply(2, 4, 40, { index: 30, term: 1 })),

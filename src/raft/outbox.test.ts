@@ -10,7 +10,7 @@ const VOTE: RaftMessage = { type: "vote-reply", term: 2, granted: true };
 const ACCEPTED: RaftMessage = { type: "append-reply", term: 2, round: 1, conflict: undefined, index: 3 };
 const [ADA, BOB] = ["ada", "bob"] as MemberId[] as [MemberId, MemberId];
 
-test("what one step gave stays as it was: a promise of the next one does not leave with it", () => {
+test("messages of a later step do not leak into an earlier step's output", () => {
   const outbox = new Outbox(ADA);
   const first = outbox.take(BUSY);
   outbox.send(BOB, { type: "timeout-now", term: 2 });
@@ -22,7 +22,7 @@ test("what one step gave stays as it was: a promise of the next one does not lea
   deepEqual(outbox.take(IDLE), NOTHING);
 });
 
-test("with an idle disk promises leave at once, after the rest", () => {
+test("with an idle disk, replies that need durability are sent immediately, after the other messages", () => {
   const outbox = new Outbox(ADA);
   outbox.sendAfterPersist(BOB, ACCEPTED);
   outbox.sendAfterHardState(BOB, VOTE);
@@ -35,7 +35,7 @@ test("with an idle disk promises leave at once, after the rest", () => {
   deepEqual(later, { sendAfterHardState: [], sendAfterPersist: [] });
 });
 
-test("while entries wait for the disk, what rests on the term and vote alone leaves at once", () => {
+test("messages that need only a durable term and vote do not wait for entries to be written", () => {
   const outbox = new Outbox(ADA);
   outbox.sendAfterPersist(BOB, ACCEPTED);
   outbox.sendAfterHardState(BOB, VOTE);

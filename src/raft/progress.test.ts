@@ -6,7 +6,7 @@ import type { MemberId } from "./types.ts";
 
 const BOB = "bob" as MemberId;
 
-test("a window holds the bytes of what was not released", () => {
+test("a window counts the bytes that have not been released", () => {
   const action = fc.oneof(fc.record({ push: fc.integer({ min: 1, max: 50 }) }), fc.record({ release: fc.nat(60) }));
   fc.assert(
     fc.property(fc.array(action, { maxLength: 100 }), (actions) => {
@@ -31,7 +31,7 @@ test("a window holds the bytes of what was not released", () => {
   );
 });
 
-test("a window that is filled and emptied for long keeps no more than it holds", () => {
+test("a window's byte count stays exact over thousands of pushes and releases", () => {
   const window = new Window();
   for (let index = 1; index <= 5_000; index++) {
     window.push(index, 2);
@@ -40,7 +40,7 @@ test("a window that is filled and emptied for long keeps no more than it holds",
   equal(window.bytes, 20);
 });
 
-test("match never goes back, and next stays above it, whatever arrives in whatever order", () => {
+test("`match` never decreases and `next` stays above it, for any sequence of replies", () => {
   const answer = fc.record({ index: fc.nat(20), round: fc.nat(10), hint: fc.nat(20), isAccepted: fc.boolean() });
   fc.assert(
     fc.property(fc.array(answer), (answers) => {
@@ -58,7 +58,7 @@ test("match never goes back, and next stays above it, whatever arrives in whatev
   );
 });
 
-test("only an answer to what is asked now ends the probing", () => {
+test("only a reply to the current round ends probing", () => {
   const progress = new Progress(BOB, 10);
   progress.onAccepted(4, 1, 0, 1);
   equal(progress.state, "replicate");
@@ -74,7 +74,7 @@ test("only an answer to what is asked now ends the probing", () => {
   deepEqual([progress.state, progress.match, progress.next], ["replicate", 5, 7]);
 });
 
-test("a new link is probed from what is sure", () => {
+test("probing restarts right after the match index", () => {
   const progress = new Progress(BOB, 10);
   progress.onAccepted(4, 1, 0, 1);
   progress.next = 30;

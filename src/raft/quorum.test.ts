@@ -5,7 +5,7 @@ import { ballotResult, isSingleChange, majority, reachedByMajority } from "./quo
 
 const values = fc.array(fc.nat(20), { minLength: 1, maxLength: 9 });
 
-test("what a majority reached is the highest value that more than half have", () => {
+test("`reachedByMajority` returns the highest value that more than half have reached", () => {
   fc.assert(
     fc.property(values, (list) => {
       const have = (value: number) => list.filter((other) => other >= value).length * 2 > list.length;
@@ -15,7 +15,7 @@ test("what a majority reached is the highest value that more than half have", ()
   equal(reachedByMajority([]), 0);
 });
 
-test("two majorities always meet", () => {
+test("any two majorities overlap", () => {
   for (let count = 1; count <= 9; count++) equal(2 * majority(count) > count, true);
 });
 
@@ -36,7 +36,7 @@ test("a ballot is won by more than half, and lost once that is out of reach", ()
   for (const [votes, result] of rows) equal(ballotResult(votes), votes.length === 0 ? "lost" : result, `${votes}`);
 });
 
-test("a single change keeps majorities of both sides in touch", () => {
+test("the majorities before and after a single voter change overlap", () => {
   const voters = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d", "e", "f"), { minLength: 1 });
   const subsets = (of: string[]) =>
     [...Array(2 ** of.length).keys()].map((bits) => of.filter((_, at) => (bits >> at) & 1));
