@@ -16,7 +16,7 @@ test("bytes in chunks read as if they were one piece, wherever a range begins an
   );
 });
 
-test("neither the chunk that was given nor a slice is the copy that is kept", () => {
+test("mutating an input chunk or a returned slice does not change the stored bytes", () => {
   const given = Uint8Array.of(1, 2, 3);
   const bytes = ChunkedBytes.of(given);
   given.fill(9);

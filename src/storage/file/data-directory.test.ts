@@ -92,7 +92,7 @@ test("a data directory that was deleted is restored: the next start finds the pe
     await second.close();
   }));
 
-test("nor does a peer without a store lose its identity, and a store can be opened after that", () =>
+test("a node without a store keeps its identity if its directory is deleted, and can still open a store", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
     const looks = new Looks();
@@ -111,7 +111,7 @@ test("nor does a peer without a store lose its identity, and a store can be open
     await second.close();
   }));
 
-test("a lock whose file was deleted keeps others out, and has a file again after the next look", () =>
+test("a lock still excludes others after its file is deleted, and the next check recreates the file", () =>
   withFolder(async (path) => {
     const looks = new Looks();
     const directory = await openDataDirectory(looks.env, path);
@@ -125,7 +125,7 @@ test("a lock whose file was deleted keeps others out, and has a file again after
     deepEqual(locksIn(path), []);
   }));
 
-test("a directory that was deleted, and is another process's by now, is left to that one", () =>
+test("a deleted directory is not restored once another process has taken it over", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
     const first = await openDataDirectory(realEnv(), path);
@@ -147,7 +147,7 @@ test("a directory that was deleted, and is another process's by now, is left to 
     await second.close();
   }));
 
-test("nor is it taken again once that process has ended, until its files are gone as well", () =>
+test("a directory that another process took over is reclaimed only after that process and its files are gone", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
     const looks = new Looks();
@@ -213,7 +213,7 @@ function listenOnceGone(path: string, isInTheWay: (name: string) => boolean): (n
     });
 }
 
-test("on a full disk the lock's file gets the room that an earlier start kept for it, or that of a dead process's lock", () =>
+test("on a full disk, the lock file reuses the space of the spare file or of a dead process's lock", () =>
   withFolder(async (path) => {
     await (await lockDirectory(realEnv(), path)).release();
     deepEqual(readdirSync(path), ["spare"]);
@@ -233,7 +233,7 @@ test("on a full disk the lock's file gets the room that an earlier start kept fo
     }
   }));
 
-test("a directory where the lock's file finds no room at all is not taken: other containers would not see it", () =>
+test("locking fails if there is no space for the lock file, because other containers would not see the lock", () =>
   withFolder(async (path) => {
     const listen = listenOnceGone(path, () => true);
     mkdirSync(join(path, "groups"));

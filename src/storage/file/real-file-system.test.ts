@@ -66,7 +66,7 @@ for (const { name, run } of STORAGE_CONFORMANCE) {
     ));
 }
 
-test("a folder that cannot be synced is well, and one that fails to be is not", () =>
+test("an unsupported directory sync is ignored, but an I/O error is not", () =>
   withFolder(async (folder) => {
     const filesThatSay = (code: string) =>
       realFileSystem(

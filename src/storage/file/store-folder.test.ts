@@ -53,7 +53,7 @@ test("a store does not keep the segment that it read at startup in memory", asyn
   });
 });
 
-test("a store that newer code wrote is refused as it is: not damaged, not touched", async () => {
+test("a store from a newer version is rejected, and is neither changed nor quarantined", async () => {
   await withStore(async ({ factory, segment, groups }) => {
     const bytes = readFileSync(segment);
     bytes.writeUInt8(SEGMENT_VERSION + 1, 8);

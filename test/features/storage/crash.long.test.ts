@@ -68,11 +68,11 @@ async function run({ seed, operations, crashes }: Run): Promise<{ steps: number;
   return { steps, hasCrashed };
 }
 
-test("without a crash, all of the story is there", async () => {
+test("without a crash, every operation is stored", async () => {
   for (let seed = 1; seed <= 20; seed++) await run({ seed, operations: STORY, crashes: [] });
 });
 
-test("a crash at each call leaves what was promised, and nothing that was torn", async () => {
+test("a crash at any call keeps every acknowledged write, and leaves no torn one", async () => {
   const { steps } = await run({ seed: 1, operations: STORY, crashes: [] });
   ok(steps > 60, `the story has ${steps} steps`);
   let crashed = 0;
@@ -88,7 +88,7 @@ test("a crash at each call leaves what was promised, and nothing that was torn",
   ok(crashed > steps, `${crashed} crashes`);
 });
 
-test("a process that is killed at each call, and soon after the power is lost: what was read was not on the disk", async () => {
+test("a kill at any call, followed by a power loss soon after the restart, loses no acknowledged write", async () => {
   const { steps } = await run({ seed: 1, operations: STORY, crashes: [] });
   for (let at = 1; at <= steps; at++) {
     for (const [seed, after] of [15, 24, 33].entries()) {
@@ -111,7 +111,7 @@ async function twoSegments(files: SimFileSystem, seed: number): Promise<Storage>
   return store;
 }
 
-test("a name that was found, but was not on the disk, is on the disk before anything is promised", async () => {
+test("an unsynced file name that is found at startup is synced before any write is acknowledged", async () => {
   let lost = 0;
   for (let seed = 1; seed <= 30; seed++) {
     const steps: string[] = [];
@@ -179,7 +179,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 2, arbitrary: fc.constant({ type: "settle" as const }) },
 );
 
-test("whatever is called for, and whenever the power goes, a beginning of it that holds all promises is found", async () => {
+test("random operations and crashes always leave a prefix that contains every acknowledged write", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.record({

@@ -74,7 +74,7 @@ test("reads in flight when a store closes either finish or fail with `closed`, a
   equal(seen.size, 3, "some end, and some do not");
 });
 
-test("reads beside a store that is set aside leave no mark of damage", async () => {
+test("reads during a quarantine do not mark the store as damaged", async () => {
   for (let seed = 0; seed < 10; seed++) {
     const files = simFiles(seed);
     const store = await longStore(files);

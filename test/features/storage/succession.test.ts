@@ -90,7 +90,7 @@ async function crashedAt(at: number, seed: number, end: "power" | "kill", again:
   return isLater;
 }
 
-test("a crash at each call leaves the store that was there, or the one that takes its place, whole", async () => {
+test("a crash at any call leaves either the old store or its successor intact", async () => {
   const { files, store } = await former(1);
   const from = files.steps;
   await succeed(store, () => {});
@@ -114,7 +114,7 @@ test("a crash at each call leaves the store that was there, or the one that take
   ok(earlier > steps && later > 20, `${earlier} and ${later}`);
 });
 
-test("a call that fails while the successor is written costs the store nothing", async () => {
+test("a failure while creating the successor leaves the store usable", async () => {
   const { files } = await former(1);
   ok(files.steps > 0);
   for (let at = 1; at <= 10; at++) {
@@ -131,7 +131,7 @@ test("a call that fails while the successor is written costs the store nothing",
   }
 });
 
-test("a store that was set aside at the second try leaves the one that came after it alone", async () => {
+test("a store that was quarantined on a retry cannot quarantine its replacement", async () => {
   const { files, store } = await former(1);
   const factory = await factoryOn(files, 1);
   const { makeDirectory } = files;
@@ -147,7 +147,7 @@ test("a store that was set aside at the second try leaves the one that came afte
   equal((await factory.open(GROUP)).storeId, later.storeId);
 });
 
-test("a store that is closed while its successor is drawn leaves none behind", async () => {
+test("closing a store while its successor is being created leaves no successor behind", async () => {
   const { files, store } = await former(1);
   const drawing = rejects(store.createSuccessor(), { code: "closed" });
   await store.close();
@@ -158,7 +158,7 @@ test("a store that is closed while its successor is drawn leaves none behind", a
   );
 });
 
-test("a disk that refuses any one call delays the successor, and no more", async () => {
+test("replacing a store succeeds on a retry, whichever disk call failed", async () => {
   let refused = 0;
   for (let at = 1; at <= 30; at++) {
     const before = await former(at);

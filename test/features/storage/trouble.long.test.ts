@@ -147,7 +147,7 @@ async function live(trouble: Trouble, at: number, seed: number): Promise<readonl
 }
 
 for (const trouble of TROUBLES) {
-  test(`${trouble.name}, at any call: nothing acknowledged is lost, nothing refused is left, and it goes on`, async () => {
+  test(`${trouble.name}, at any call: the store keeps acknowledged writes, drops rejected ones, and continues`, async () => {
     let refused = 0;
     for (let at = 1; at <= 130; at += 3) {
       try {
@@ -170,7 +170,7 @@ async function storeWithEntries(files: SimFileSystem, count: number): Promise<St
   return store;
 }
 
-test("a store that was deleted is not written beside another one that was begun there since, whatever their files are called", async () => {
+test("a deleted store is not rewritten into the folder of a newer one, even if their file names differ", async () => {
   const files = simFiles(1);
   const store = await (await factoryOn(files, 3)).open(GROUP);
   for (let index = 1; index <= 12; index++) {
@@ -192,7 +192,7 @@ test("a store that was deleted is not written beside another one that was begun 
   equal(again.last.index, 3);
 });
 
-test("snapshots that find no room, on a disk where even a removal needs some, do not pile up", async () => {
+test("failed snapshots do not pile up on a disk that is too full even to delete files", async () => {
   const files = simFiles(1);
   const store = await storeWithEntries(files, 20);
   const snapshots = (): number => files.paths().filter((path) => path.includes("/snapshot-")).length;
