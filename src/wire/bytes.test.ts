@@ -49,7 +49,7 @@ const field: fc.Arbitrary<Field> = fc.oneof(
 );
 
 describe("ByteWriter and ByteReader", () => {
-  it("bring back any sequence of fields", () => {
+  it("round-trip any sequence of fields", () => {
     fc.assert(
       fc.property(fc.array(fc.array(field)), (messages) => {
         const writer = new ByteWriter();
@@ -89,7 +89,7 @@ describe("ByteWriter and ByteReader", () => {
     throws(() => own(message, 10_001, true), DecodeError);
   });
 
-  it("make a value or a DecodeError of any bytes, and never look beyond them", () => {
+  it("return a value or throw a DecodeError for any input, and never read past its end", () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 60 }),
@@ -149,7 +149,7 @@ describe("ByteWriter and ByteReader", () => {
     equal(new ByteReader(Uint8Array.of(2, 0, 0, 0, 0)).count(2, 2), 2);
   });
 
-  it("call a wrong value of our own a bug", () => {
+  it("fail an assertion when asked to write an invalid value", () => {
     for (const value of [-1, 1.5, 2 ** 53, Number.NaN]) throws(() => new ByteWriter().varint(value), AssertionError);
     throws(() => new ByteWriter().u8(256), AssertionError);
     throws(() => new ByteWriter().id("abc" as UniqueId), AssertionError);
@@ -165,7 +165,7 @@ describe("ByteWriter and ByteReader", () => {
   });
 });
 
-it("a length takes its place before what it is of, also where it needs more bytes than were kept for it", () => {
+it("`insertLength` writes a length prefix, even if it needs more bytes than were reserved", () => {
   for (const initialBytes of [16, 1024]) {
     for (const length of [0, 1, 127, 128, 300, 16_383, 16_384, 40_000]) {
       const bytes = Uint8Array.from({ length }, (_, i) => i % 251);

@@ -64,7 +64,7 @@ const damaged = fc.record({ good: value, changes, ends }).map(({ good, changes, 
 });
 
 describe("messagePack", () => {
-  it("gives the same bytes as a text, also after a value that it refuses", () => {
+  it("encodes the same bytes into a string, even after a rejected value", () => {
     const properties = fc.property(fc.oneof(leaf, fc.array(leaf)), (value) => {
       throws(() => encodeMessagePackText([value, () => {}], 2));
       const { bytes } = encodeMessagePack(value, 2);
@@ -74,7 +74,7 @@ describe("messagePack", () => {
     fc.assert(properties);
   });
 
-  it("brings back what it takes, in a copy", () => {
+  it("round-trips a value as a copy", () => {
     fc.assert(
       fc.property(value, (sent) => {
         const got = decode(encode(sent));
@@ -95,7 +95,7 @@ describe("messagePack", () => {
     );
   });
 
-  it("makes a value or a DecodeError of any bytes; and no other bytes stand for that value", () => {
+  it("decodes only canonical bytes, and throws a DecodeError for any others", () => {
     let values = 0;
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), damaged), (bytes) => {
@@ -145,7 +145,7 @@ describe("messagePack", () => {
     deepStrictEqual(got, { name: "ada", data: Uint8Array.of(1, 2) });
   });
 
-  it("takes a Buffer for its bytes, and an object without prototype for a plain one", () => {
+  it("treats a Buffer as a Uint8Array, and an object without a prototype as a plain one", () => {
     deepStrictEqual(decode(encode(Buffer.from("ab"))), Uint8Array.of(97, 98));
     deepStrictEqual(decode(encode(Object.assign(Object.create(null), { a: 1 }))), { a: 1 });
   });
@@ -179,7 +179,7 @@ describe("messagePack", () => {
     ["too many levels", nested(FORM_1.depthMax + 1)],
   ];
   for (const [name, bad] of refused) {
-    it(`refuses ${name}, alone and within others, and gives it back`, () => {
+    it(`rejects ${name}, even if nested, and returns the value in the error`, () => {
       for (const whole of [bad, [bad], { field: bad }, new Map([["key", bad]])]) {
         throws(
           () => encode(whole),
@@ -267,7 +267,7 @@ describe("messagePack", () => {
     equal(Reflect.get({}, "polluted"), undefined);
   });
 
-  it("writes what others write, and reads what they read, but for our marks", () => {
+  it("is byte-compatible with msgpackr for standard types", () => {
     const others = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false, copyBuffers: true });
     const { plain } = fc.letrec<{ plain: unknown }>((tie) => ({
       plain: fc.oneof(
@@ -291,7 +291,7 @@ describe("messagePack", () => {
     );
   });
 
-  it("reads nothing twice: what a getter says when it is written is what was checked", () => {
+  it("calls a getter only once, and allows it to encode another value", () => {
     let calls = 0;
     const shifty = {
       get field() {

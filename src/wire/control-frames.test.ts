@@ -69,7 +69,7 @@ function valueOrDecodeError(decode: () => unknown): void {
 }
 
 describe("Hello", () => {
-  it("comes back as it was sent", () => {
+  it("round-trips", () => {
     fc.assert(fc.property(hello, (sent) => deepEqual(decodeHello(encodeHello(sent)), sent)));
   });
 
@@ -111,7 +111,7 @@ describe("Hello", () => {
     throws(() => decodeHello(withMore(...list)), DecodeError);
   });
 
-  it("fits its frame when all is as long as it may be, and no longer", () => {
+  it("fits its frame with every field at its limit, and cannot exceed a limit", () => {
     const proof = new Uint8Array(LIMITS.helloProofBytesMax);
     const largest = {
       versionMin: 0xffff,

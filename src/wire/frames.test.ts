@@ -92,7 +92,7 @@ describe("FrameDecoder", () => {
     );
   });
 
-  it("gives the same of any bytes, cut or whole: frames, then perhaps one typed error", () => {
+  it("yields the same frames or the same typed error, however the input is chunked", () => {
     const outcome = (bytes: Uint8Array, sizes: readonly number[]): unknown[] => {
       const seen: unknown[] = [];
       const decoder = new FrameDecoder(PAYLOAD_MAX);
@@ -170,7 +170,7 @@ describe("FrameDecoder", () => {
 });
 
 describe("FrameBatch", () => {
-  it("takes out the bytes of its frames, small ones in one buffer, large ones as they are", () => {
+  it("coalesces small frames into one buffer, and passes large payloads through without a copy", () => {
     const sizes = fc.array(fc.oneof(fc.nat(50), fc.integer({ min: 16_384, max: 16_386 })), { maxLength: 8 });
     fc.assert(
       fc.property(sizes, (lengths) => {

@@ -29,7 +29,7 @@ describe("numbers as keys", () => {
     );
   });
 
-  it("may be any usual ones, and none that are all compared with each other", () => {
+  it("are accepted in common patterns, and rejected if too many hashes collide", () => {
     const usual: readonly ((at: number) => unknown)[] = [
       (at) => at,
       (at) => -1024 * at,

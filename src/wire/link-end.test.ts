@@ -124,7 +124,7 @@ describe("closing a link", () => {
     bench.assertQuiet();
   });
 
-  it("by destroy is without a word", async () => {
+  it("with `destroy` sends neither queued frames nor a close frame", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     ada.link.send(DATA, text("lost"));
@@ -258,7 +258,7 @@ describe("keep-alive", () => {
     deepEqual(bob.log, ["closed 440 by peer"], "it hears our reason");
   });
 
-  it("bears with a peer that has paused for long, and with its own pause", async () => {
+  it("tolerates a long pause on either side", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     bob.link.pause();
@@ -280,7 +280,7 @@ describe("keep-alive", () => {
     return { bench, ada, bob };
   }
 
-  it("takes bytes on a slow line for life, though probes are stuck behind them", async () => {
+  it("counts bytes on a slow link as a sign of life, even if probes are stuck behind them", async () => {
     const { bench, ada, bob } = await openSlowly();
     await bench.world.advance(41_000);
     deepEqual([ada.log, bob.log], [[], [`${DATA}: 400000 bytes`]]);
@@ -289,7 +289,7 @@ describe("keep-alive", () => {
     ok(signs >= 19, `${signs} signs of life`);
   });
 
-  it("knows that a peer lives which takes bytes and says nothing, until it takes no more", async () => {
+  it("treats a peer that sends nothing as alive for as long as it accepts bytes", async () => {
     const { bench, ada } = await openSlowly();
     bench.bob.isCut = true;
     await bench.world.advance(41_000);

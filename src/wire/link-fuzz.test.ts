@@ -52,8 +52,8 @@ async function suffer(bench: Bench, bytes: Uint8Array, chunkBytesMax: number, fi
   return [`refused ${outcome.close.code} by ${outcome.close.by}`];
 }
 
-describe("a link and whatever comes", () => {
-  it("ends once, by a close that is typed, and leaves nothing behind", async () => {
+describe("a link that receives arbitrary bytes", () => {
+  it("closes exactly once, with a close code, and leaks nothing", async () => {
     await fc.assert(
       fc.asyncProperty(attack, async ({ bytes, chunkBytesMax, finale }) => {
         const bench = new Bench();
@@ -67,7 +67,7 @@ describe("a link and whatever comes", () => {
     );
   });
 
-  it("makes the same of it, however it is cut", async () => {
+  it("behaves the same however they are chunked", async () => {
     await fc.assert(
       fc.asyncProperty(attack, async ({ bytes, chunkBytesMax }) => {
         const cut = await suffer(new Bench(), bytes, chunkBytesMax, "ends");

@@ -34,7 +34,7 @@ describe("the hello", () => {
     deepEqual(ada.link.exportKey("x", PROOF, 8), bob.link.exportKey("x", PROOF, 8));
   });
 
-  it("carries sections both ways; who sends none is heard as ever", async () => {
+  it("carries optional sections in both directions", async () => {
     const asked = new Map([[16, text("can you?")]]);
     const answered = new Map([[17, text("I can")]]);
     const heard: unknown[] = [];
@@ -100,7 +100,7 @@ describe("the hello", () => {
     bench.assertQuiet();
   });
 
-  it("has its time: a peer that says nothing is cut off", async () => {
+  it("times out if the peer sends nothing", async () => {
     const bench = new Bench();
     const initiated = Promise.allSettled([bench.initiate()]);
     bench.bob.start({ onData: () => {}, onEnd: () => {}, onDrain: () => {}, onClose: () => {} });
@@ -136,7 +136,7 @@ describe("the hello", () => {
     equal(during.world.timers.size, 0);
   });
 
-  it("over, the signal has no effect", async () => {
+  it("ignores an abort after it has completed", async () => {
     const bench = new Bench();
     const controller = new AbortController();
     const [ada] = await bench.open({ signal: controller.signal });
@@ -269,7 +269,7 @@ describe("frames of a link", () => {
     });
   }
 
-  it("rest after so many, so that others have their turn; none is lost, nor the end after them", async () => {
+  it("yield to the event loop between batches, without losing a frame or the close", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     const most = LIMITS.framesBeforeRestMax;
@@ -283,7 +283,7 @@ describe("frames of a link", () => {
     equal(bob.log.at(-1), "closed 200 by peer");
   });
 
-  it("that rest can be paused and closed meanwhile, and nothing stays behind", async () => {
+  it("can be paused and closed between batches, without leaking a timer", async () => {
     const bench = new Bench();
     const [ada, bob] = await bench.open();
     const most = LIMITS.framesBeforeRestMax;

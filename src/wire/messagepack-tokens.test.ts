@@ -56,7 +56,7 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
 const roundTrip = (sent: unknown): unknown => decodeMessagePack(encodeMessagePack(sent, 2).bytes, 2);
 
 describe("form 2 of values", () => {
-  it("brings back what it takes, and writes the copy in the same bytes", () => {
+  it("round-trips, and encodes the copy to the same bytes", () => {
     fc.assert(
       fc.property(value, (sent) => {
         const { bytes, form } = encodeMessagePack(sent, 2);
@@ -99,7 +99,7 @@ describe("form 2 of values", () => {
     deepStrictEqual(seen, new Set([1, 2]));
   });
 
-  it("is what has more levels or items than form 1, though its bytes look the same", () => {
+  it("is required beyond the depth and item limits of form 1, although the encoding is the same", () => {
     const samples = Array.from({ length: 200_000 }, (_, at) => at % 100);
     equal(encodeMessagePack(samples, 2).form, 2);
     deepStrictEqual(roundTrip(samples), samples);
@@ -111,7 +111,7 @@ describe("form 2 of values", () => {
     throws(() => encodeMessagePack([deep], 2), { code: "not-encodable" });
   });
 
-  it("has as many numbers as keys and items as a program likes, unless they were chosen to be slow to find", () => {
+  it("allows large Maps and Sets of numbers, unless too many hashes collide", () => {
     const times = Array.from({ length: 100_000 }, (_, at) => 1_700_000_000_000 + at);
     for (const value of [new Set(times), new Map(times.map((time, at) => [at % 2 === 0 ? time : -at, at / 4]))]) {
       deepStrictEqual(roundTrip(value), value);
@@ -123,7 +123,7 @@ describe("form 2 of values", () => {
     throws(() => decodeMessagePack(asSet, 2), DecodeError);
   });
 
-  it("is that of a part alone: what comes after it in a message is form 1 again", () => {
+  it("is detected per value, so a later value of the same message may be form 1", () => {
     const writer = new ByteWriter();
     writer.valueForm = 2;
     inlineMessagePack.write(writer, -0);
@@ -140,7 +140,7 @@ describe("form 2 of values", () => {
     equal(reader.remaining, 0);
   });
 
-  it("takes plain data of another realm, in form 1 where ours is", () => {
+  it("encodes plain data of another realm like local data", () => {
     const foreign: unknown = runInNewContext(
       `({ list: [1, { a: "b" }], at: new Date(5), map: new Map([[1, 2]]), bytes: new Uint8Array([1, 2]) })`,
     );
@@ -152,7 +152,7 @@ describe("form 2 of values", () => {
   });
 });
 
-describe("a refused value", () => {
+describe("a rejected value", () => {
   class Buyer {}
   const refused: [string, unknown, string][] = [
     [
@@ -181,12 +181,12 @@ describe("a refused value", () => {
     });
   }
 
-  it("is named where only some peers cannot read it", () => {
+  it("is named by its path even if only some peers cannot read it", () => {
     const message = /^value\.tags is an instance of Set, which not all peers can read yet/;
     throws(() => messagePack.encode({ tags: new Set([1]) }), { message });
   });
 
-  it("has a short message, however deep the part lies, without what the value holds", () => {
+  it("has a short error message that reveals no data, however deeply it is nested", () => {
     const cycle: Record<string, unknown> = { secret: "hunter2" };
     cycle.self = cycle;
     throws(

@@ -8,11 +8,11 @@ import { parseWithSchema, type Schema, validate } from "./standard-schema.ts";
 const Price = z.object({ cents: z.number().int(), currency: z.string().default("EUR") });
 
 describe("validate", () => {
-  it("gives what the schema puts out", () => {
+  it("returns the schema's output", () => {
     deepEqual(validate(Price, { cents: 5, more: 1 }), { ok: true, value: { cents: 5, currency: "EUR" } });
   });
 
-  it("gives the issues of what does not fit", () => {
+  it("returns the issues of an invalid value", () => {
     const result = validate(Price, { cents: 5.5 });
     ok(!result.ok);
     deepEqual(result.issues[0]?.path, ["cents"]);
@@ -35,7 +35,7 @@ describe("validate", () => {
     );
   });
 
-  it("takes a promise of another kind for a promise", () => {
+  it("rejects a schema that returns a thenable", () => {
     // biome-ignore lint/suspicious/noThenProperty: that is the case
     const answer = { then: (resolve: (result: object) => void) => resolve({ value: 1 }) };
     const foreign = {
