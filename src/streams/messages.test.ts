@@ -15,10 +15,10 @@ import {
 
 const ACCEPT = { substream: "ab".repeat(16), next: 7 };
 
-describe("what a consumer asks for", () => {
+describe("a consumer's hello", () => {
   const opening = { stream: hash("stream"), codec: "msgpack/1", criteria: Uint8Array.of(7) };
 
-  it("stays what 0.1.0 reads, unless that version has no form for it", () => {
+  it("keeps the format of 0.1.0, unless that version cannot read its criteria", () => {
     const old = encodeConsumerHello({ ...opening, criteriaForm: 1 });
     deepEqual(old, { payload: encodeHelloPayload(opening), sections: OUR_SECTIONS });
     deepEqual(decodeConsumerHello(old.payload, old.sections), opening);
@@ -38,14 +38,14 @@ describe("messages of a later version", () => {
     deepEqual(decodeAccept(writer.finish()), ACCEPT);
   });
 
-  it("one whose sections are cut off makes no sense", () => {
+  it("an accept with truncated sections is rejected", () => {
     for (const rest of [[3], [3, 2, 1], [0x80]]) {
       const cut = new ByteWriter().fixed(encodeAccept(ACCEPT)).fixed(Uint8Array.from(rest)).finish();
       throws(() => decodeAccept(cut), DecodeError);
     }
   });
 
-  it("abilities that have more to them, and unknown sections, are read as far as they are known", () => {
+  it("extra bytes in the abilities and unknown sections are ignored", () => {
     const [[number, bytes]] = [...encodeAbilities({ valueForm: 9 })] as [[number, Uint8Array]];
     const later = new Map([
       [number, Uint8Array.from([...bytes, 1, 2, 3])],

@@ -5,7 +5,7 @@ import { SendQueue } from "./send-queue.ts";
 const MB = 1024 * 1024;
 
 describe("sends that wait", () => {
-  it("an abort that came before ends one at once, and its value is not offered", async () => {
+  it("fail immediately if the signal is already aborted, without offering their value", async () => {
     const sends = new SendQueue<{ readonly name: string; readonly bytes: number }>();
     const reason = new Error("enough");
     const refused = rejects(sends.wait({ name: "ghost", bytes: 1 }, AbortSignal.abort(reason)), reason);

@@ -99,7 +99,7 @@ describe("the buffers of chunks", () => {
     });
   }
 
-  it("are used again: as many as wait, and a few, however much is sent", () => {
+  it("are reused, so their number stays small however much is sent", () => {
     const { outflow, offer } = filling("wait");
     const readers = [new Reader(outflow), new Reader(outflow)];
     const seen = new Set<ArrayBufferLike>();
@@ -120,7 +120,7 @@ describe("the buffers of chunks", () => {
     ok(seen.size <= 24, `${seen.size} buffers for ${taken} values`);
   });
 
-  it("are let go by a sweep when they have left, though nothing is sent any more", () => {
+  it("are released by a sweep once they are sent, even if the stream is idle", () => {
     const { outflow, offer } = filling("wait");
     const { port, subscriber } = new Reader(outflow);
     for (let i = 0; i < 4; i++) {

@@ -216,7 +216,7 @@ for (const lagging of ["disconnect", "drop-oldest", "drop-newest", "wait"] as co
 }
 
 describe("delivery", () => {
-  it("with `wait` loses nothing that was taken while the consumer was there, and that it reads", () => {
+  it("with `wait` loses no readable value that was accepted while the consumer was connected", () => {
     fc.assert(
       fc.property(steps, (all) => {
         const stays = all.filter(({ type }) => type !== "leave");
@@ -338,7 +338,7 @@ describe("an intake", () => {
     });
   const accept = encodeAccept({ substream: "ab".repeat(16), next: 5 });
 
-  it("refuses values before it is accepted, a second acceptance, values again, and an empty frame", () => {
+  it("rejects values before the accept, a second accept, repeated values, and an empty frame", () => {
     assert.throws(() => fresh().onValues(Uint8Array.of(1)), DecodeError);
     const decoder = fresh();
     decoder.onAccept(accept);
@@ -349,7 +349,7 @@ describe("an intake", () => {
     assert.throws(() => decoder.next(), DecodeError);
   });
 
-  it("refuses sequences beyond the numbers that can be told apart", () => {
+  it("rejects sequence numbers above `Number.MAX_SAFE_INTEGER`", () => {
     const decoder = fresh();
     decoder.onAccept(encodeAccept({ substream: "ab".repeat(16), next: 1 }));
     const value = [0, 0, 0, 1, 1];

@@ -25,8 +25,8 @@ it("each consumer of a producer may have different criteria", () => {
   );
 });
 
-describe("an offer while another one is made", () => {
-  it("is for the next turn, in `write`, `matches` and `undelivered`; the outer one is as it would be", () => {
+describe("a reentrant offer", () => {
+  it("from `write`, `matches` or `undelivered` must wait for the next tick, and does not affect the outer one", () => {
     const answers: string[] = [];
     const offerInner = (value: string): void => {
       if (value.startsWith("outer")) answers.push(outflow.offer("inner"));
@@ -80,7 +80,7 @@ describe("consumers that join or leave while a value is written", () => {
           .match(/\w{4,}/g) ?? [],
     );
 
-  it("does so after it: all get whole values, none of them half", () => {
+  it("do so after the write, so none gets a partial value", () => {
     const [stays, goes, comes] = [new FakePort(10), new FakePort(10), new FakePort(10)];
     const outflow = fanoutOf<string>({
       write: (writer, value) => {
@@ -104,8 +104,8 @@ describe("consumers that join or leave while a value is written", () => {
   });
 });
 
-describe("what no consumer wants", () => {
-  it("takes its part of a turn, too", () => {
+describe("a value that no consumer wants", () => {
+  it("still counts towards the limit per tick", () => {
     let gathered = 0;
     const outflow = fanoutOf<number>({ onGathered: () => gathered++ });
     for (let turn = 1; turn <= 3; turn++) {
@@ -132,7 +132,7 @@ describe("what no consumer wants", () => {
 });
 
 describe("a consumer that leaves", () => {
-  it("is sent, or misses, what was sent in the turn before it left", () => {
+  it("has the values of its last tick counted as either sent or missed", () => {
     for (const port of [fast, stuck]) {
       const outflow = fanoutOf<number>({});
       const subscriber = outflow.enter(port, undefined, () => {});
@@ -147,8 +147,8 @@ describe("a consumer that leaves", () => {
   });
 });
 
-describe("a consumer that is let in while another one is put out", () => {
-  it("gets nothing of the chunk that was too much for that one", () => {
+describe("a consumer that joins while a slow one is being disconnected", () => {
+  it("gets nothing of the chunk that overflowed the slow one's queue", () => {
     const outflow = fanoutOf<number>({ limits: { maxQueued: 1, maxQueuedBytes: 1_000, lagging: "disconnect" } });
     const port = new FakePort(10);
     let next: number | undefined;

@@ -34,7 +34,7 @@ class Looks {
 const REFUSED_MAX = LIMITS.streamRefusedBeforeRestMax;
 const short = (count: number): number[] => new Array<number>(count).fill(1);
 
-it("a consumer leaves a producer that saw nothing of its criteria, because 0.1.0 sees none in a section", () =>
+it("a consumer disconnects from a 0.1.0 producer that cannot read its criteria", () =>
   underSeeds(async (simulation) => {
     const host = await simulation.addNode("host");
     const Selective = defineStream<unknown, unknown, unknown>("selective", { matches: () => true });
@@ -64,7 +64,7 @@ describe("values that the schema refuses", () => {
       ok(looks.most <= REFUSED_MAX + 1, `${looks.most} in one turn`);
     }));
 
-  it("nor when they come in many frames, of several peers", () =>
+  it("do not starve other peers when several peers send them in many frames", () =>
     underSeeds(async (simulation) => {
       const looks = new Looks(simulation);
       const host = await simulation.addNode("host");

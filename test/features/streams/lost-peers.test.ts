@@ -96,7 +96,7 @@ describe("two nodes that lose each other's entry while their stream's link lives
       );
     }));
 
-  it("check each other again by the entry that comes back", () =>
+  it("evaluate their rules again when the entry returns", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       await stage.loseEachOther();
@@ -108,7 +108,7 @@ describe("two nodes that lose each other's entry while their stream's link lives
       equal(lastCodeAt(stage.bob.network), CLOSE.streamNotAllowed);
     }));
 
-  it("and then the link, do not look for each other until one is heard of again, and report what was missed", () =>
+  it("reconnect a broken link only after they rediscover each other, and report the missed values", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       const { ada, bob, producer, consumer } = stage;
@@ -144,12 +144,12 @@ describe("two nodes that lose each other's entry while their stream's link lives
     }));
 });
 
-describe("a departure in somebody's name that lives", () => {
+describe("a false departure of a live peer", () => {
   for (const [who, whom] of [
     ["ada", "bob"],
     ["bob", "ada"],
   ] as const) {
-    it(`costs no value and no link, told to ${who} of ${whom}`, () =>
+    it(`loses no value and closes no link if ${who} receives it about ${whom}`, () =>
       underSeeds(async (simulation) => {
         const stage = await Stage.open(simulation);
         await tellOfDeparture(simulation, stage[who], stage[whom]);
@@ -167,7 +167,7 @@ describe("a departure in somebody's name that lives", () => {
 });
 
 describe("the tickets of a peer that left the catalog while its link lives", () => {
-  it("end when they end, at the producer and at the consumer; new ones bring it back", () =>
+  it("still expire on time, which closes the link at both ends, and new ones restore it", () =>
     underSeeds(async (simulation) => {
       const gossip = new GossipWire(simulation);
       const host = await simulation.addNode("host");

@@ -23,7 +23,7 @@ function idle(): AsyncIterable<string> & { isLeft: boolean } {
 }
 
 describe("a handle that is closed, while another one of its producer is open", () => {
-  it("does not send what waited", () =>
+  it("does not send its pending values", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const [one, two] = [a.network.streams.produce(Words), a.network.streams.produce(Words)];
@@ -75,7 +75,7 @@ describe("a handle that is closed, while another one of its producer is open", (
 });
 
 describe("sendMany", () => {
-  it("of values that do not come ends with its signal, and leaves them", () =>
+  it("stops waiting for an idle iterator when its signal aborts, and closes the iterator", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const producer = network.streams.produce(Words);
@@ -89,7 +89,7 @@ describe("sendMany", () => {
       equal(values.isLeft, true);
     }, SEEDS));
 
-  it("of values that do not come ends with its handle, and with its network", () =>
+  it("stops waiting for an idle iterator when its handle or its network closes", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const [one, two] = [network.streams.produce(Words), network.streams.produce(Words)];
@@ -103,7 +103,7 @@ describe("sendMany", () => {
       equal(others.isLeft, true);
     }, SEEDS));
 
-  it("takes a text for its characters, as it is iterable, and leaves a generator whose value is refused", () =>
+  it("sends a string as its characters, and closes a generator whose value is rejected", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words);
@@ -126,8 +126,8 @@ describe("sendMany", () => {
     }, SEEDS));
 });
 
-describe("an iterator of messages that is left while it waits", () => {
-  it("takes no value with it", () =>
+describe("a message iterator that is closed while it waits", () => {
+  it("consumes no value", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words);
@@ -143,7 +143,7 @@ describe("an iterator of messages that is left while it waits", () => {
 });
 
 describe("a value whose encoding sends on its own producer", () => {
-  it("comes whole, and before what it sent", () =>
+  it("arrives intact, before the value that it sent", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const Values = defineStream<unknown>("values");
@@ -178,7 +178,7 @@ describe("a value whose encoding changes its producer's consumers", () => {
   const plain = doing(() => {});
   const Values = defineStream<unknown>("values");
 
-  it("comes whole, and is not for one that came meanwhile", () =>
+  it("arrives intact, and is not sent to a consumer that it added", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Values);
@@ -202,7 +202,7 @@ describe("a value whose encoding changes its producer's consumers", () => {
       equal(consumer.producers[0]?.items, 4, "over the same link");
     }, SEEDS));
 
-  it("comes whole, though it puts one out", () =>
+  it("arrives intact, even if it disconnects a consumer", () =>
     simulate(async (sim) => {
       const a = await sim.node("a", { tags: "good" });
       const b = await sim.node("b", { tags: "good" });
@@ -243,7 +243,7 @@ describe("consumers on the producer's node", () => {
       deepEqual(await two.receive(), Uint8Array.of(1, 2, 3));
     }, SEEDS));
 
-  it("that ends its channel for a value it refuses gets none after it, though the producer closed before", () =>
+  it("get no further value after they disconnect over an invalid one, even if the producer has already closed", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const refused = new Set<unknown>();

@@ -34,7 +34,7 @@ describe("a gap", () => {
       }, SEEDS));
   }
 
-  it("is remembered for as long as the producer may keep the substream, of so many at most", () => {
+  it("is remembered while the producer may keep the substream, for a limited number of producers", () => {
     const progresses = new SavedProgress();
     const of = (last: number) => ({ substream: "00", last, unreported: 0 });
     for (let i = 0; i < 5_000; i++) progresses.keep(idOf(`peer ${i}`), of(i), 0);
@@ -68,7 +68,7 @@ describe("a producer that closes", () => {
 });
 
 describe("a rule with `maxRttMs`", () => {
-  it("has round trips measured, also where it says when a producer or a wait is online", () =>
+  it("starts measurements, even in `onlineWhen` or `when.subscribed`", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const near = { maxRttMs: 10_000 };
@@ -78,7 +78,7 @@ describe("a rule with `maxRttMs`", () => {
       await consumer.when.subscribed(near);
     }, SEEDS));
 
-  it("does not take a link from a producer that is measured again, for a while", () => {
+  it("keeps a producer's link for a grace period while it is measured again", () => {
     const own = new SourcesBench({ rule: { maxRttMs: 5 } });
     deepEqual(own.peer("ada", { rttMs: 1 }), ["connect ada"]);
     deepEqual(own.accepted("ada"), []);
@@ -132,7 +132,7 @@ describe("a peer that left the catalog while its link lives", () => {
 });
 
 describe("a peer that comes and goes", () => {
-  it("is asked about once at a time", () => {
+  it("has only one ticket validation in flight", () => {
     const own = new AdmissionBench({ needsTickets: true });
     let asked = 0;
     for (let i = 0; i < 50; i++) {

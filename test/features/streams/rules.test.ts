@@ -38,7 +38,7 @@ describe("rules of streams", () => {
 });
 
 describe("definitions of streams", () => {
-  it("a schema checks what is sent, and makes of it what is read; what does not fit there is left out, or ends the link", () =>
+  it("a schema validates and transforms values, and a consumer skips an invalid one or disconnects", () =>
     simulate(async (sim) => {
       const schema = z.object({ id: z.string(), at: z.coerce.date(), source: z.string().default("web") });
       const Orders = defineStream("orders", { schema });
@@ -95,7 +95,7 @@ describe("definitions of streams", () => {
       }
     }, SEEDS));
 
-  it("criteria that make `matches` throw fit nothing, and keep no value from others", () =>
+  it("criteria that make `matches` throw match nothing, and do not affect other consumers", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const Prices = defineStream<number, number, { readonly least: number }>("prices", {

@@ -103,7 +103,7 @@ describe("a producer's rule", () => {
       deepEqual(consumers.map(heard), [2, 1]);
     }, SEEDS));
 
-  it("with three places serves three of seven; when one goes, one that was refused comes", () =>
+  it("with `maxConsumers: 3` serves three of seven, and admits a rejected one when a slot is free", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p", { maxConsumers: 3 });
       const nodes: SimNode[] = [];

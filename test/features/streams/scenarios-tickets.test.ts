@@ -15,8 +15,8 @@ const GUESTS: readonly [string, readonly Token[]][] = [
   ["none", []],
 ];
 
-describe("a producer that wants tickets", () => {
-  it("serves those that show a good one: ours, theirs, and not over", () =>
+describe("a producer that requires tickets", () => {
+  it("serves only consumers whose ticket has the right issuer and subject, and has not expired", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket } });
@@ -36,7 +36,7 @@ describe("a producer that wants tickets", () => {
       equal(await consumers[0]?.receive(), "for those with tickets");
     }));
 
-  it("shows none itself, and is heard by those that ask for none", () =>
+  it("needs no ticket itself if its consumers require none", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket } });
@@ -48,7 +48,7 @@ describe("a producer that wants tickets", () => {
       deepEqual([tagsOf(producer.consumers), heard(none)], [["valid"], 0]);
     }));
 
-  it("of two issuers serves those that show both", () =>
+  it("from two issuers serves only consumers that have both", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket: [issuedBy("A"), issuedBy("B")] } });
@@ -64,7 +64,7 @@ describe("a producer that wants tickets", () => {
     }));
 });
 
-describe("a consumer that wants tickets", () => {
+describe("a consumer that requires tickets", () => {
   it("receives from producers with a valid ticket", () =>
     underSeeds(async (simulation) => {
       const consumer = (await simulation.addNode("host")).network.streams.consume(Words, { require: { ticket } });
@@ -82,7 +82,7 @@ describe("a consumer that wants tickets", () => {
       );
     }));
 
-  it("shows none itself, and is served by those that ask for none", () =>
+  it("needs no ticket itself if its producers require none", () =>
     underSeeds(async (simulation) => {
       const consumer = (await simulation.addNode("host")).network.streams.consume(Words, { require: { ticket } });
       const valid = (await guest(simulation, "valid", [OURS])).network.streams.produce(Words);
@@ -95,7 +95,7 @@ describe("a consumer that wants tickets", () => {
 });
 
 describe("both ends", () => {
-  it("that want tickets of each other connect where both show a good one", () =>
+  it("connect only if each has the valid ticket that the other requires", () =>
     underSeeds(async (simulation) => {
       const host = await guest(simulation, "host", [OURS]);
       const options = { require: { ticket } };

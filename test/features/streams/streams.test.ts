@@ -84,7 +84,7 @@ describe("a stream", () => {
       }
     }, SEEDS));
 
-  it("holds little beside the queue of a consumer that does not read", () =>
+  it("buffers little beyond the queue of a consumer that does not read", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words, { lagging: "drop-newest", maxQueued: 10 });
@@ -111,7 +111,7 @@ describe("a stream", () => {
       equal(producer.isOnline || consumer.isOnline, false);
     }, SEEDS));
 
-  it("leaves out what makes the schema throw, and lives on", () =>
+  it("skips a value that makes the schema throw, and continues", () =>
     simulate(async (sim) => {
       const schema = {
         "~standard": {

@@ -87,7 +87,7 @@ describe("a ticket", () => {
       ok(stage.uptimeMs > LASTS_MS);
     }));
 
-  it("that ends cuts the link, at the producer and at the consumer, and one that is renewed brings it back", () =>
+  it("that expires closes the link at both ends, and a renewal restores it", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       await simulation.sleep(LASTS_MS - stage.uptimeMs - 1_000);
@@ -101,7 +101,7 @@ describe("a ticket", () => {
       await stage.producer.send("again");
     }));
 
-  it("that is replaced by a worse one cuts the link when that one ends, not when the first would have", () =>
+  it("that is replaced by a shorter-lived one closes the link when the new one expires", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       stage.renew(5_000);

@@ -125,7 +125,7 @@ describe("W2, conditions that poll", () => {
       await within(10, simulation, Promise.all(waits));
     }));
 
-  it("W2: a wait looks when something changes, and at no other time", () =>
+  it("W2: a wait evaluates its condition only when a peer changes", () =>
     simulate(async (sim) => {
       const { a, producer, consumer } = await connect(sim, "wait");
       let looks = 0;

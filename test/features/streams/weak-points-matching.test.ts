@@ -57,7 +57,7 @@ describe("W6, a budget that runs since the last value", () => {
 });
 
 describe("W7, refused consumers that ask at every change of the catalog", () => {
-  it("W7: a consumer that is refused asks again when its producer or itself changes, and else now and then", () =>
+  it("W7: a rejected consumer retries when it or its producer changes, and otherwise only rarely", () =>
     simulate(async (sim) => {
       const [host, visitor, other] = [await sim.node("host"), await sim.node("visitor"), await sim.node("other")];
       host.network.streams.produce(Words, { require: { tags: "good" } });
@@ -81,7 +81,7 @@ const roundTripsOf = ({ network }: SimNode): RoundTrips =>
   (network.inspect().discovery as { readonly roundTrips: RoundTrips }).roundTrips;
 
 describe("W8, probes that pile up", () => {
-  it("W8: there are none where no rule asks", () =>
+  it("W8: no probe is sent unless a rule needs it", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const producer = a.network.streams.produce(Words);
