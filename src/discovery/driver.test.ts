@@ -63,7 +63,7 @@ story("two networks do not mix", async (bench) => {
   );
 });
 
-story("a node that closes has left, for all and at once; a killed one within 15 s", async (bench) => {
+story("all peers drop a node immediately if it closes, and within 15 s if it is killed", async (bench) => {
   const nodes = await Promise.all(range(3).map((number) => bench.open(number, { bootstrap: ["n1:1", "n2:1"] })));
   const [ada, bob, cyd] = nodes as [TestNode, TestNode, TestNode];
   await found(nodes, 2);
@@ -155,7 +155,7 @@ story("two nodes with one key: both report it, and neither takes the network dow
   assert.ok(ada.counters.framesReceived < 2_000, `${ada.counters.framesReceived} frames`);
 });
 
-story("`localhost` is ourselves, though we listen at one of its two addresses", async (bench) => {
+story("a node recognises `localhost` as itself, even if it listens on only one of its two addresses", async (bench) => {
   bench.names.set("localhost", ["::1", "127.0.0.1"]);
   const ada = await bench.open(1, { address: "127.0.0.1:7000", bootstrap: ["localhost:7000"] });
   await bench.sleep(5_000);
@@ -189,7 +189,7 @@ for (const isKnown of [false, true]) {
   });
 }
 
-story("a bootstrap address that is ourselves is as none", async (bench) => {
+story("a node ignores its own address in `bootstrap`", async (bench) => {
   const ada = await bench.open(1, { bootstrap: ["n1:1"] });
   await bench.sleep(2_000);
   assert.equal(ada.directory.isBootstrapped, true);
@@ -210,7 +210,7 @@ story("the parts of a split network find each other after it heals", async (benc
   await found(nodes, 3);
 });
 
-story("a peer with a clock that is minutes ahead is refused, and people are told", async (bench) => {
+story("a peer whose clock is minutes ahead is rejected, and both nodes warn", async (bench) => {
   const ada = await bench.open(1);
   bench.world.node("n2").jumpWallClock(600_000);
   const bob = await bench.open(2, { bootstrap: ["n1:1"] });
@@ -248,7 +248,7 @@ story("garbage closes its own link only, and is counted", async (bench) => {
   await ada.discovery.when.found({ tags: "still here" });
 });
 
-story("changes are told once each, and a proof of life is none", async (bench) => {
+story("each change emits one event, and a periodic announcement emits none", async (bench) => {
   const settings = { announceMs: 500 };
   const ada = await bench.open(1, { settings });
   const bob = await bench.open(2, { bootstrap: ["n1:1"], settings });
@@ -268,7 +268,7 @@ story("changes are told once each, and a proof of life is none", async (bench) =
   assert.deepEqual(events, ["joined", "changed", "left"]);
 });
 
-story("groups are told to the layers above", async (bench) => {
+story("`inGroup` follows the groups that peers advertise and withdraw", async (bench) => {
   const ada = await bench.open(1);
   const bob = await bench.open(2, { bootstrap: ["n1:1"] });
   await found([ada, bob], 1);
@@ -337,7 +337,7 @@ story("a wait that is aborted rejects with the signal's reason", async (bench) =
   await assert.rejects(ada.discovery.when.found({ signal: AbortSignal.abort(new Error("never")) }), /never/);
 });
 
-story("a reader that is too slow is told to look again, and holds no more than its bound", async (bench) => {
+story("a slow reader gets a `reset` once its queue is full", async (bench) => {
   const ada = await bench.open(1);
   const bob = await bench.open(2, { bootstrap: ["n1:1"] });
   const events = ada.discovery.events();
@@ -354,7 +354,7 @@ story("a reader that is too slow is told to look again, and holds no more than i
   assert.equal((await iterator.next()).done, true);
 });
 
-story("advertise changes all or nothing, and what goes is gone", async (bench) => {
+story("`advertise` adds and removes tags and attributes atomically", async (bench) => {
   const ada = await bench.open(1, { tags: ["a"] });
   ada.discovery.advertise({ addTags: ["b", "c"], removeTags: "a", attributes: { x: "1", y: "2" } });
   ada.discovery.advertise({ attributes: { x: undefined } });
@@ -368,7 +368,7 @@ story("advertise changes all or nothing, and what goes is gone", async (bench) =
   assert.deepEqual(ada.discovery.self, before);
 });
 
-story("what inspect tells is plain JSON", async (bench) => {
+story("`inspect` returns plain JSON", async (bench) => {
   const nodes = await Promise.all(range(3).map((number) => bench.open(number, { bootstrap: ["n1:1", "n9:1"] })));
   await found(nodes, 2);
   for (const node of nodes) assert.deepEqual(JSON.parse(JSON.stringify(node.inspect())), node.inspect());

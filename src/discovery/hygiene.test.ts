@@ -27,45 +27,45 @@ function record(bench: Bench, node: TestNode, of: TestNode): { type: string; atM
   return seen;
 }
 
-story(
-  "of two strangers one is told where the other is: then both know one peer, by its own signature",
-  async (bench) => {
-    const ada = await bench.open(1, { tags: ["ada's own"] });
-    const bob = await bench.open(2);
-    await assert.rejects(bob.discovery.dial("n9:1"), { code: "dial-failed" });
-    await assert.rejects(bob.discovery.dial(`${idOf(7)}@n1:1`), { code: "dial-failed" });
-    assert.deepEqual([idsOf(ada), idsOf(bob)], [[], []], "an address alone lists nobody");
-    await bob.discovery.dial("n1:1");
-    await found([ada, bob], 1);
-    assert.deepEqual([idsOf(ada), idsOf(bob)], [[bob.id], [ada.id]]);
-    assert.deepEqual([...(bob.discovery.get(ada.id)?.tags ?? [])], ["ada's own"]);
-    assert.deepEqual([ada.counters.entriesVerified, bob.counters.entriesVerified], [1, 1]);
-  },
-);
+story("after one node dials another, each lists the other by its signed entry", async (bench) => {
+  const ada = await bench.open(1, { tags: ["ada's own"] });
+  const bob = await bench.open(2);
+  await assert.rejects(bob.discovery.dial("n9:1"), { code: "dial-failed" });
+  await assert.rejects(bob.discovery.dial(`${idOf(7)}@n1:1`), { code: "dial-failed" });
+  assert.deepEqual([idsOf(ada), idsOf(bob)], [[], []], "an address alone lists nobody");
+  await bob.discovery.dial("n1:1");
+  await found([ada, bob], 1);
+  assert.deepEqual([idsOf(ada), idsOf(bob)], [[bob.id], [ada.id]]);
+  assert.deepEqual([...(bob.discovery.get(ada.id)?.tags ?? [])], ["ada's own"]);
+  assert.deepEqual([ada.counters.entriesVerified, bob.counters.entriesVerified], [1, 1]);
+});
 
 // The two nodes are not neighbours, since an open link is a sign of life.
-story("a peer that announces seldom expires where patience is short, and is back with its next word", async (bench) => {
-  const hub = await bench.open(1);
-  const few = { neighboursMax: 1, linksMax: 2 };
-  const quick = await bench.open(2, { bootstrap: ["n1:1"], settings: { ...few, expireAfterMs: 4_000 } });
-  const slow = await bench.open(3, { bootstrap: ["n1:1"], settings: { ...few, announceMs: 10_000 } });
-  const [seen, kept] = [record(bench, quick, slow), record(bench, slow, quick)];
-  await found([quick, slow, hub], 2);
-  await bench.sleep(60_000);
-  // Nodes hold announcements back and send several together, so two of them may arrive within that time.
-  const types = seen.map(({ type }) => type).filter((type) => type !== "changed");
-  assert.ok(types.length >= 5, `${types}`);
-  assert.deepEqual(
-    types,
-    types.map((_, index) => (index % 2 === 0 ? "joined" : "left")),
-  );
-  for (const [index, { type, atMs }] of seen.entries()) {
-    const sinceMs = atMs - (seen[index - 1]?.atMs ?? atMs);
-    if (type === "left") assert.ok(sinceMs >= 4_000 && sinceMs <= 5_100, `silent for ${sinceMs} ms`);
-  }
-  assert.ok(!kept.some(({ type }) => type === "left"), "the slow one keeps the quick one");
-  assert.equal(quick.neighbourCount, 1);
-});
+story(
+  "a peer that announces rarely expires on a node with a short timeout, and returns with its next announcement",
+  async (bench) => {
+    const hub = await bench.open(1);
+    const few = { neighboursMax: 1, linksMax: 2 };
+    const quick = await bench.open(2, { bootstrap: ["n1:1"], settings: { ...few, expireAfterMs: 4_000 } });
+    const slow = await bench.open(3, { bootstrap: ["n1:1"], settings: { ...few, announceMs: 10_000 } });
+    const [seen, kept] = [record(bench, quick, slow), record(bench, slow, quick)];
+    await found([quick, slow, hub], 2);
+    await bench.sleep(60_000);
+    // Nodes hold announcements back and send several together, so two of them may arrive within that time.
+    const types = seen.map(({ type }) => type).filter((type) => type !== "changed");
+    assert.ok(types.length >= 5, `${types}`);
+    assert.deepEqual(
+      types,
+      types.map((_, index) => (index % 2 === 0 ? "joined" : "left")),
+    );
+    for (const [index, { type, atMs }] of seen.entries()) {
+      const sinceMs = atMs - (seen[index - 1]?.atMs ?? atMs);
+      if (type === "left") assert.ok(sinceMs >= 4_000 && sinceMs <= 5_100, `silent for ${sinceMs} ms`);
+    }
+    assert.ok(!kept.some(({ type }) => type === "left"), "the slow one keeps the quick one");
+    assert.equal(quick.neighbourCount, 1);
+  },
+);
 
 story("a neighbour says nothing and stays: an open link is a sign of life", async (bench) => {
   const settings = { expireAfterMs: 2_000, announceMs: 600_000 };
@@ -99,29 +99,26 @@ test("settings that make no sense are refused", () => {
   assert.throws(() => makeSettings({ neighboursMax: 32, linksMax: 32 }), /`linksMax` must be greater/);
 });
 
-story(
-  "whoever repeats a dead peer's entry for ever keeps it no longer, and its departure is not undone",
-  async (bench) => {
-    const ada = await bench.open(1, { settings: { expireAfterMs: 5_000 } });
-    const startMs = ada.env.clock.wallMs();
-    const mallory = await bench.stranger(9, ada);
-    const [silent, left] = [signedAt(11, startMs, startMs), signedAt(12, startMs, startMs)];
-    const say = (): void => {
-      const list = [silent, left].map((signed) => ({ type: "entry", ageMs: 0, signed }) as const);
-      mallory.send(FRAME.news, encodeNews(list));
-    };
+story("replaying a dead peer's entry neither delays its expiry nor undoes its departure", async (bench) => {
+  const ada = await bench.open(1, { settings: { expireAfterMs: 5_000 } });
+  const startMs = ada.env.clock.wallMs();
+  const mallory = await bench.stranger(9, ada);
+  const [silent, left] = [signedAt(11, startMs, startMs), signedAt(12, startMs, startMs)];
+  const say = (): void => {
+    const list = [silent, left].map((signed) => ({ type: "entry", ageMs: 0, signed }) as const);
+    mallory.send(FRAME.news, encodeNews(list));
+  };
+  say();
+  await ada.discovery.when.found({ minimumOf: 2 });
+  mallory.send(FRAME.news, encodeNews([{ type: "departure", ageMs: 0, departure: departureOf(12, startMs) }]));
+  for (const second of range(9)) {
+    await bench.sleep(1_000);
     say();
-    await ada.discovery.when.found({ minimumOf: 2 });
-    mallory.send(FRAME.news, encodeNews([{ type: "departure", ageMs: 0, departure: departureOf(12, startMs) }]));
-    for (const second of range(9)) {
-      await bench.sleep(1_000);
-      say();
-      await bench.sleep(10);
-      const expected = second < 5 ? [idOf(11)] : [];
-      if (second !== 5) assert.deepEqual(idsOf(ada), expected, `after ${second} s`);
-    }
-  },
-);
+    await bench.sleep(10);
+    const expected = second < 5 ? [idOf(11)] : [];
+    if (second !== 5) assert.deepEqual(idsOf(ada), expected, `after ${second} s`);
+  }
+});
 
 story("what is signed for a far future is never accepted, and no node bids against it", async (bench) => {
   const ada = await bench.open(1);

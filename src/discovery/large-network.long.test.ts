@@ -14,7 +14,7 @@ const IDLE_FRAMES_MAX = 60;
 /** The links of the bootstrap node. Some neighbours above `linksMax` have been asked to leave, and are still there. */
 const BOOTSTRAP_LINKS_MAX = 40;
 
-test(`${COUNT} nodes that know one address all know all, and the one behind it is not left with all links`, async (t) => {
+test(`${COUNT} nodes with one bootstrap address all discover each other, and the bootstrap node sheds its extra links`, async (t) => {
   const bench = new Bench(1);
   await bench.world.run(async () => {
     const nodes = await Promise.all(range(COUNT).map((number) => bench.open(number, { bootstrap: ["n1:1"] })));
@@ -60,7 +60,7 @@ test("a node with too many links asks neighbours to leave, and they go once they
   });
 });
 
-test("0.1.0 peers do not know that question: some of their links are closed", async () => {
+test("a node with too many links closes some to 0.1.0 peers, which cannot be asked to leave", async () => {
   const bench = new Bench(3);
   await bench.world.run(async () => {
     const hub = await bench.open(1, { settings: { neighboursMax: 1, linksMax: 3 } });

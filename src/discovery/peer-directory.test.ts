@@ -18,7 +18,7 @@ async function trio(bench: Bench): Promise<[TestNode, TestNode, TestNode]> {
 
 const producers = (node: TestNode, stream: UniqueId): string[] => node.directory.producing(stream).map(({ id }) => id);
 
-story("streams are told as groups are: all know at once who produces, until it is withdrawn", async (bench) => {
+story("all peers immediately list the producer of an advertised stream, until it is withdrawn", async (bench) => {
   const [ada, bob, cyd] = await trio(bench);
   const updates: string[] = [];
   cyd.directory.onChange(({ type, entry }) => updates.push(`${type} ${entry.id}`));
@@ -47,7 +47,7 @@ story("streams are told as groups are: all know at once who produces, until it i
   ada.directory.withdrawStream(ORDERS); // This stream is not advertised any more.
 });
 
-story("a peer tells of so many streams, and no more", async (bench) => {
+story("a node can advertise only a limited number of streams", async (bench) => {
   const ada = await bench.open(1);
   for (const number of range(LIMITS.entryStreamsMax)) ada.directory.advertiseStream(UniqueId.from(`stream ${number}`));
   const { version } = ada.directory.self;
@@ -56,7 +56,7 @@ story("a peer tells of so many streams, and no more", async (bench) => {
   assert.deepEqual(ada.directory.self.version, version);
 });
 
-story("what we say of ourselves: listeners hear of each change in its turn, and of no announcement", async (bench) => {
+story("`onSelfChange` fires synchronously for each change, but not for periodic announcements", async (bench) => {
   const ada = await bench.open(1, { settings: { announceMs: 1_000 } });
   const { directory, discovery } = ada;
   let heard = 0;
@@ -101,7 +101,7 @@ story("peers as users see them: the same object until something changes, ourselv
   assert.equal(before?.tags.has("eu"), false);
 });
 
-story("tickets are shown to all peers, and may be exchanged; what is no ticket changes nothing", async (bench) => {
+story("tickets reach other peers and can be replaced, and an oversized one changes nothing", async (bench) => {
   const [ada, bob] = await trio(bench);
   const tickets = [2, 1].map((byte) => ({ class: PRICES, data: new Uint8Array(LIMITS.ticketBytesMax / 4).fill(byte) }));
   ada.changeTickets(tickets);
@@ -125,7 +125,7 @@ story("tickets are shown to all peers, and may be exchanged; what is no ticket c
 });
 
 // A producer turns a consumer away as unknown until gossip has told it of that consumer.
-story("a peer that does not know us yet is told by ourselves, over one link", async (bench) => {
+story("`introduce` sends our entry directly to a peer, with a single dial", async (bench) => {
   const few = { neighboursMax: 1, linksMax: 4 };
   const hub = await bench.open(1);
   const ada = await bench.open(2, { bootstrap: ["n1:1"], settings: few });

@@ -74,7 +74,7 @@ test("an entry for our own id is never merged", () => {
   assert.equal(catalog.size, 0);
 });
 
-test("what a clock too far ahead has signed is refused on every path", () => {
+test("entries and departures that are dated too far in the future are rejected", () => {
   const catalog = open();
   const limit = 1_000_000 + LIMITS.clockDriftMsMax;
   assert.equal(merge(catalog, signedAt(1, 10, limit + 1)), "clock-drift");
@@ -83,7 +83,7 @@ test("what a clock too far ahead has signed is refused on every path", () => {
   assert.equal(merge(catalog, signedAt(1, 10, limit)), "new");
 });
 
-test("a departure cannot be undone by old news, only by a later life", () => {
+test("a departure is undone only by a restart, not by an older entry", () => {
   const catalog = open();
   merge(catalog, signedAt(1, 10, 20));
   assert.equal(depart(catalog, departureOf(1, 10)), "left");
@@ -96,7 +96,7 @@ test("a departure cannot be undone by old news, only by a later life", () => {
   assert.equal(catalog.size, 1);
 });
 
-test("a departure that comes before the entry keeps it out", () => {
+test("a departure blocks an entry that arrives after it", () => {
   const catalog = open();
   assert.equal(depart(catalog, departureOf(1, 10)), "noted");
   assert.equal(merge(catalog, signedAt(1, 10, 20)), "departed");
@@ -118,7 +118,7 @@ test("an entry expires by our own clock, and only something newer brings it back
   assert.equal(merge(catalog, signedAt(1, 10, 21), at(161)), "new");
 });
 
-test("an entry that others handed on for too long is stale, however new it is to us", () => {
+test("a record that is already too old when it first arrives is rejected as stale", () => {
   const catalog = open({ expireAfterMs: 100 });
   assert.equal(merge(catalog, signedAt(1, 10, 20), at(0), 100), "stale");
   assert.equal(depart(catalog, departureOf(1, 10), at(0), 200), "stale");
@@ -157,7 +157,7 @@ test("a departure is remembered longer than any copy of the entry lives, then fo
   assert.equal(catalog.tombstones, 0);
 });
 
-test("a peer out of reach is gone until it speaks to us or something newer is heard", () => {
+test("an unreachable peer's entry is rejected until the peer is seen alive again", () => {
   const catalog = open();
   merge(catalog, signedAt(1, 10, 20));
   assert.equal(catalog.silence(idOf(1), at(5))?.id, idOf(1));
@@ -263,7 +263,7 @@ test("catalogs that heard the same agree, whatever the order and however often",
   );
 });
 
-test("what is merged never goes back: each peer's last word only grows", () => {
+test("an entry that was already merged is never treated as new again", () => {
   fc.assert(
     fc.property(news, fc.constantFrom(...POOL), (list, more) => {
       const before = heard(list);

@@ -103,7 +103,7 @@ test("a few differences among many entries cost few items, never the whole catal
   assert.ok(cost.bytes < 12_000, `${cost.bytes} bytes`);
 });
 
-test("a departure is handed over, and undoes nothing later", () => {
+test("a departure is synced, but does not remove the entry of a later start", () => {
   const [a, b] = [catalogOf(1), catalogOf(2)];
   for (const catalog of [a, b]) catalog.merge(signedAt(3, 1, 1), 0, NOW);
   a.mergeDeparture(signDeparture(NETWORK, 1, identityOf(3)), 0, NOW);
@@ -114,7 +114,7 @@ test("a departure is handed over, and undoes nothing later", () => {
   assert.deepEqual(a.get(idOf(3))?.version, { startMs: 2, updateMs: 2 });
 });
 
-test("what we gave up is neither asked for nor given, until it is newer", () => {
+test("an entry that was dropped as unreachable is not synced again until it has a newer version", () => {
   const [a, b] = [catalogOf(1), catalogOf(2)];
   for (const catalog of [a, b]) catalog.merge(signedAt(3, 1, 1), 0, NOW);
   reconcile(a, b);
@@ -127,7 +127,7 @@ test("what we gave up is neither asked for nor given, until it is newer", () => 
   assert.ok(a.get(idOf(3)) !== undefined);
 });
 
-test("what would be refused for its clock is not asked for", () => {
+test("an entry that is dated too far in the future is not requested", () => {
   const [a, b] = [catalogOf(1), catalogOf(2)];
   reconcile(a, b);
   a.merge(signedAt(3, 5_000_000, 5_000_000), 0, { ...NOW, wallMs: 5_000_000 });
@@ -190,7 +190,7 @@ test("more than a frame may carry is refused before it is read", () => {
   assert.throws(() => decodeNews(encodeNews(news), NETWORK), DecodeError);
 });
 
-test("messages come back as they were sent", () => {
+test("messages round-trip", () => {
   const departure = signDeparture(NETWORK, 7, identityOf(4));
   const signed = signedOf(3);
   const news = [

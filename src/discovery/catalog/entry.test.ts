@@ -140,7 +140,7 @@ test("an entry above its size limit is refused, and cannot be made", () => {
   assert.equal(local.signed, before);
 });
 
-test("a key that an object would swallow is an attribute like any other", () => {
+test("`__proto__` and `constructor` are ordinary attribute names", () => {
   const attributes = JSON.parse('{"__proto__":"x","constructor":"y"}') as Record<string, string>;
   assert.deepEqual(Object.entries(decode(signedOf(1, { attributes })).entry.attributes), Object.entries(attributes));
 });
@@ -270,7 +270,7 @@ const text = fc
   .string({ unit: codePoint, maxLength: 20 })
   .filter((value) => !/[\p{Cc}\p{Cs}]/u.test(value) && value !== "");
 
-test("whatever a peer may say of itself survives the way there and back", () => {
+test("any valid entry round-trips", () => {
   const ids = fc.array(fc.string(), { maxLength: 5 }).map((texts) => texts.map((item) => id(item)));
   const content = fc.record({
     addresses: fc.uniqueArray(fc.stringMatching(/^[a-z0-9.]{1,20}:[0-9]{1,5}$/), { maxLength: 5 }),

@@ -27,7 +27,7 @@ test("only bytes that are equal to proven ones are taken without a proof", () =>
   assert.throws(() => verifiedEntries.entry(bytes, signature, UniqueId.from("another network")), DecodeError);
 });
 
-test("the same holds for departures", () => {
+test("only a departure that equals a verified one skips verification", () => {
   const verifiedEntries = new SignatureCache();
   const departure = departureOf(1, 1_000);
   const first = verifiedEntries.departure(departure);

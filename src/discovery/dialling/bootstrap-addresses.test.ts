@@ -101,7 +101,7 @@ test("once a network has shrunk its nodes look as often as those of a small one"
 
 for (const host of ["10.0.0.1:1", "127.0.0.1:1"]) {
   for (const tells of [true, false]) {
-    test(`${host} is ${tells ? "not " : ""}looked at again if who answers there ${tells ? "tells" : "does not tell"} it`, async () => {
+    test(`${host} is ${tells ? "not " : ""}dialled again if the peer there ${tells ? "advertises" : "does not advertise"} it`, async () => {
       const world = new VirtualWorld({ seed: 1 });
       await world.run(async () => {
         const bench = new Bench(world, 2, { host, owner: { id: idOf(1), tells } });

@@ -46,7 +46,7 @@ test("suspicions in a network that is too large for them stop no node from looki
   });
 });
 
-test("a dial that waited for its turn is not wanted any more once others have dialled us", async () => {
+test("a queued dial is dropped once enough peers have connected", async () => {
   const world = new VirtualWorld({ seed: 1 });
   await world.run(async () => {
     let links = 5;

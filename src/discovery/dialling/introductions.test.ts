@@ -9,7 +9,7 @@ import type { Link } from "../../wire/index.ts";
 import { Introductions } from "./introductions.ts";
 
 test(
-  "introductions: one dial a peer, so many at a time, and none is repeated by itself",
+  "introductions dial each peer once, with limited concurrency and no automatic retry",
   underSeeds(async ({ world }) => {
     const scope = new Scope(world.env("ada"), (cause) => world.fail(cause));
     const many = range(LIMITS.introductionsMax + 1);

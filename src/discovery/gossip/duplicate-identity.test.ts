@@ -21,7 +21,7 @@ function bidAgainst(key: DuplicateIdentity, untilMs: number): number[] {
   return bids;
 }
 
-test("nothing to outbid, nothing to wait for", () => {
+test("without a duplicate there is no conflict and no pending bid", () => {
   const key = new DuplicateIdentity(SILENCE_MS);
   assert.equal(key.waitMs(0), undefined);
   assert.equal(key.conflict(0), undefined);
@@ -38,7 +38,7 @@ test("the first bid is immediate: a restart needs no more", () => {
   assert.equal(key.conflict(6 + SILENCE_MS), undefined, "nobody else was heard of for a while");
 });
 
-test("two nodes with one key do not outbid each other forever: each bid waits longer, and after six it is the other's", () => {
+test("a node that shares its key with another backs off between bids, and yields after six", () => {
   const key = new DuplicateIdentity(SILENCE_MS);
   const bids = bidAgainst(key, 3_600_000);
   assert.equal(bids.length, 6);

@@ -52,7 +52,7 @@ class Bench {
   }
 }
 
-test("a link keeps the entry of the life at its other end alive", () => {
+test("an open link keeps its peer's entry from expiring", () => {
   const bench = new Bench();
   bench.link();
   bench.hear(signedAt(1, 1_000, 1_000), at(0));
@@ -60,7 +60,7 @@ test("a link keeps the entry of the life at its other end alive", () => {
   assert.equal(bench.ageOf(at(3 * EXPIRE_MS + 5)), 0);
 });
 
-test("a life that we may not list, its clock being too far ahead, keeps none before it alive", () => {
+test("the link of a restarted peer whose clock is too far ahead does not keep its previous entry alive", () => {
   const bench = new Bench();
   bench.link();
   assert.equal(bench.hear(signedAt(1, 1_000, 1_000), at(0)), "news");
@@ -72,7 +72,7 @@ test("a life that we may not list, its clock being too far ahead, keeps none bef
   assert.equal(bench.catalog.size, 0);
 });
 
-test("nor does a new link before its peer has said who it is", () => {
+test("a new link does not keep a previous entry alive before its peer has sent one", () => {
   const bench = new Bench();
   bench.link();
   bench.hear(signedAt(1, 1_000, 1_000), at(0));

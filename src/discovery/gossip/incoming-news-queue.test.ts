@@ -79,7 +79,7 @@ function scene(name: string, body: (bench: Bench) => Promise<void>): void {
   });
 }
 
-scene("a few news are taken at once, and hold nobody back", async (bench) => {
+scene("a few records are processed immediately, without pausing the link", async (bench) => {
   const ada = bench.link("a", 1);
   bench.push(ada, newsOf(0, TURN - 1));
   assert.equal(bench.taken.length, TURN - 1);
@@ -87,7 +87,7 @@ scene("a few news are taken at once, and hold nobody back", async (bench) => {
   assert.equal(bench.intake.waiting, 0);
 });
 
-scene("more than a turn allows wait for the next, in order, and their link waits with them", async (bench) => {
+scene("records beyond one tick's budget wait in order, and their link is paused meanwhile", async (bench) => {
   const ada = bench.link("a", 1);
   bench.push(ada, newsOf(0, 2 * TURN + 1));
   assert.deepEqual([bench.taken.length, ada.isPaused], [TURN, true]);
@@ -100,7 +100,7 @@ scene("more than a turn allows wait for the next, in order, and their link waits
   assert.equal(bench.progress, 2);
 });
 
-scene("whoever floods delays an honest peer by one signature a round, however much it sends", async (bench) => {
+scene("flooding peers delay an honest peer by at most one tick", async (bench) => {
   const mob = Array.from({ length: 5 }, (_, number) => bench.link("m", 10 + number));
   const ada = bench.link("a", 1);
   const flood = (): void => {
@@ -118,7 +118,7 @@ scene("whoever floods delays an honest peer by one signature a round, however mu
   assert.equal(bench.taken.length, 21 * TURN, "no more than so many in a turn");
 });
 
-scene("what was heard meanwhile costs nothing, and neither does what is known", async (bench) => {
+scene("queued records that have become known meanwhile do not use the signature budget", async (bench) => {
   const ada = bench.link("a", 1);
   bench.push(ada, newsOf(0, 3 * TURN));
   for (const { ageMs } of newsOf(TURN, 2 * TURN)) bench.known.add(ageMs);
@@ -127,7 +127,7 @@ scene("what was heard meanwhile costs nothing, and neither does what is known", 
   assert.equal(ada.isPaused, false);
 });
 
-scene("looking at what is known is paid for, too: a flood of it rests", async (bench) => {
+scene("a flood of known records also pauses the link", async (bench) => {
   const ada = bench.link("a", 1);
   for (const { ageMs } of newsOf(0, 256)) bench.known.add(ageMs);
   let frames = 0;
@@ -140,7 +140,7 @@ scene("looking at what is known is paid for, too: a flood of it rests", async (b
   assert.equal(ada.isPaused, false);
 });
 
-scene("comparing is paid for: a peer that compares without end rests in between", async (bench) => {
+scene("a flood of catalog comparisons pauses the link", async (bench) => {
   const ada = bench.link("a", 1);
   let comparisons = 0;
   while (!ada.isPaused) {
@@ -158,7 +158,7 @@ scene("comparing is paid for: a peer that compares without end rests in between"
   assert.equal(small, 4 * TURN, "small ones, too");
 });
 
-scene("news that make no sense close their link, now or when their turn comes, and only theirs", async (bench) => {
+scene("an invalid record closes only its own link, whether or not it was queued", async (bench) => {
   const [ada, bob] = [bench.link("a", 1), bench.link("b", 2)];
   bench.bad.add(3).add(TURN + 3);
   assert.throws(() => bench.push(bob, newsOf(3, 1)), DecodeError);

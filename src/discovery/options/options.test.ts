@@ -45,7 +45,7 @@ test("bootstrap: addresses with or without an id, commas between several", () =>
   }
 });
 
-test("bootstrap: as files, shells and manifests have it", () => {
+test("bootstrap: line breaks, spaces, upper case and a trailing comma are accepted", () => {
   const id = identityOf(1).peerId;
   const clean = checkBootstrap(["orders-0:7000", `${id}@orders-1:7000`]);
   for (const typed of [
@@ -57,7 +57,7 @@ test("bootstrap: as files, shells and manifests have it", () => {
   }
 });
 
-test("a rule that would choose all peers by mistake is refused with the right one", () => {
+test("a mistyped rule that would match every peer is rejected, and the error shows the fix", () => {
   const more = ["signal", "minimumOf"];
   const rows: readonly (readonly [unknown, RegExp])[] = [
     ["eu", /write `\{ tags: \.\.\. \}`/],

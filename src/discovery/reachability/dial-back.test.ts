@@ -102,7 +102,7 @@ inWorld("twenty neighbours with silent addresses leave room for another one", as
   ok(sent.length >= 9, `${sent.length} answers to 10 questions`);
 });
 
-inWorld("an answer does not tell what is at the address of a stranger", async (_, scope) => {
+inWorld("neither a reply nor its timing reveals whether a third party's port is open", async (_, scope) => {
   const sent: Sent[] = [];
   const timesMs: number[] = [];
   const [closed, open, silent] = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"];
@@ -131,19 +131,22 @@ inWorld("an answer does not tell what is at the address of a stranger", async (_
   equal(new Set(timesMs).size, 1, `${timesMs} ms`);
 });
 
-inWorld("a program at the asker's host that breaks off each time is not the asker", async (_, scope) => {
-  const sent: Sent[] = [];
-  const address = "10.0.0.1:443";
-  const server = new DialBackServer({ scope, addressesOf: () => [address], provesIdAt: async () => undefined });
-  for (const answers of [0, 0, 1]) {
-    server.onRequest(linkOf(1, sent), [address]);
-    await scope.sleep(15_000);
-    equal(sent.length, answers);
-  }
-  deepEqual(GOSSIP_FRAMES.dialBackResult.decode(sent[0]?.payload ?? new Uint8Array()), new Map([[address, false]]));
-});
+inWorld(
+  "an address on the requester's host is reported as unreachable after three inconclusive dials",
+  async (_, scope) => {
+    const sent: Sent[] = [];
+    const address = "10.0.0.1:443";
+    const server = new DialBackServer({ scope, addressesOf: () => [address], provesIdAt: async () => undefined });
+    for (const answers of [0, 0, 1]) {
+      server.onRequest(linkOf(1, sent), [address]);
+      await scope.sleep(15_000);
+      equal(sent.length, answers);
+    }
+    deepEqual(GOSSIP_FRAMES.dialBackResult.decode(sent[0]?.payload ?? new Uint8Array()), new Map([[address, false]]));
+  },
+);
 
-inWorld("only who was asked is heard; who does not know the question is not asked", async (world, scope) => {
+inWorld("unsolicited results are ignored, and peers that lack dial-back are not asked", async (world, scope) => {
   const sent: Sent[] = [];
   const [released, newer] = [linkOf(1, sent, 0), linkOf(2, sent)];
   const problems = new Problems(world.env("n1").clock, silentLogger);
@@ -190,7 +193,7 @@ inWorld("only who was asked is heard; who does not know the question is not aske
 });
 
 inWorld(
-  "one neighbour of six that says yes neither hides the problem nor has a dead address told first",
+  "one false positive among six neighbours neither hides the problem nor puts a dead address first",
   async (world, scope) => {
     const env = world.env("n1");
     const problems = new Problems(env.clock, silentLogger);

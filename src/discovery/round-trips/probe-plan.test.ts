@@ -94,7 +94,7 @@ test("a dropped peer is not probed, and if it is wanted again, waits for its run
   assert.deepEqual([plan.size, plan.underWay, plan.waitMs(2_000)], [0, 0, undefined], "nobody wants to know");
 });
 
-test("a measurement is news if it is the first, or another by more than a fifth and a millisecond", () => {
+test("a measurement is reported if it is the first, or differs by more than both 20% and 1 ms", () => {
   const rows: readonly [toldMs: number | undefined, measuredMs: number, isNews: boolean][] = [
     [undefined, 0, true],
     [0, 1, false],

@@ -33,59 +33,62 @@ function record(bench: Bench, node: TestNode): { of: string; rttMs: number; atMs
   return told;
 }
 
-story("round trips are measured for as long as somebody needs them, and to those that matter alone", async (bench) => {
-  const [ada, bob, cyd, dan] = (await nodesOf(bench, 4)) as [TestNode, TestNode, TestNode, TestNode];
-  bench.farUs.set("n3:1", 20_000);
-  await bench.sleep(60_000);
-  assert.deepEqual(report(ada), { ...report(ada), needs: 0, measured: 0, probes: 0, answered: 0 }, "nobody asked");
+story(
+  "round trips are measured only while a caller needs them, and only to the peers that it selects",
+  async (bench) => {
+    const [ada, bob, cyd, dan] = (await nodesOf(bench, 4)) as [TestNode, TestNode, TestNode, TestNode];
+    bench.farUs.set("n3:1", 20_000);
+    await bench.sleep(60_000);
+    assert.deepEqual(report(ada), { ...report(ada), needs: 0, measured: 0, probes: 0, answered: 0 }, "nobody asked");
 
-  const told = record(bench, ada);
-  const release = ada.directory.measure(({ streams }) => streams.includes(PRICES));
-  const again = ada.directory.measure(({ streams }) => streams.includes(PRICES));
-  assert.equal(report(ada).probes, 0);
-  const beginMs = bench.nowMs;
-  bob.directory.advertiseStream(PRICES);
-  cyd.directory.advertiseStream(PRICES);
-  const before = ada.directory.peer(bob.id);
-  await until(ada, () => rttMs(ada, bob) !== undefined && rttMs(ada, cyd) !== undefined);
-  assert.ok(bench.nowMs - beginMs < 500, "at once");
-  const [near, far] = [rttMs(ada, bob) ?? 0, rttMs(ada, cyd) ?? 0];
-  assert.ok(near >= 0.4 && near <= 2, `${near} ms`);
-  assert.ok(far >= 40.4 && far <= 42, `${far} ms`);
-  assert.equal(before?.rttMs, undefined, "a snapshot");
-  assert.equal(ada.directory.peer(bob.id), ada.directory.peer(bob.id));
-  assert.deepEqual([rttMs(ada, dan), rttMs(bob, ada)], [undefined, undefined]);
-  assert.deepEqual(told.map(({ of }) => of).sort(), [bob.id, cyd.id].sort());
-  assert.deepEqual([report(bob).answered, report(dan).answered], [3, 0]);
+    const told = record(bench, ada);
+    const release = ada.directory.measure(({ streams }) => streams.includes(PRICES));
+    const again = ada.directory.measure(({ streams }) => streams.includes(PRICES));
+    assert.equal(report(ada).probes, 0);
+    const beginMs = bench.nowMs;
+    bob.directory.advertiseStream(PRICES);
+    cyd.directory.advertiseStream(PRICES);
+    const before = ada.directory.peer(bob.id);
+    await until(ada, () => rttMs(ada, bob) !== undefined && rttMs(ada, cyd) !== undefined);
+    assert.ok(bench.nowMs - beginMs < 500, "at once");
+    const [near, far] = [rttMs(ada, bob) ?? 0, rttMs(ada, cyd) ?? 0];
+    assert.ok(near >= 0.4 && near <= 2, `${near} ms`);
+    assert.ok(far >= 40.4 && far <= 42, `${far} ms`);
+    assert.equal(before?.rttMs, undefined, "a snapshot");
+    assert.equal(ada.directory.peer(bob.id), ada.directory.peer(bob.id));
+    assert.deepEqual([rttMs(ada, dan), rttMs(bob, ada)], [undefined, undefined]);
+    assert.deepEqual(told.map(({ of }) => of).sort(), [bob.id, cyd.id].sort());
+    assert.deepEqual([report(bob).answered, report(dan).answered], [3, 0]);
 
-  // The peers are measured again as long as one of both callers needs it. Listeners only learn of large changes.
-  release();
-  release();
-  await bench.sleep(120_000);
-  const { probes } = report(ada);
-  assert.ok(probes >= 2 + 4 && probes <= 2 + 16, `${probes} probes`);
-  assert.ok(told.filter(({ of }) => of === cyd.id).length === 1, "2 ms of 40 are nothing");
-  bench.farUs.set("n3:1", 40_000);
-  await until(ada, () => (rttMs(ada, cyd) ?? 0) > 80);
+    // The peers are measured again as long as one of both callers needs it. Listeners only learn of large changes.
+    release();
+    release();
+    await bench.sleep(120_000);
+    const { probes } = report(ada);
+    assert.ok(probes >= 2 + 4 && probes <= 2 + 16, `${probes} probes`);
+    assert.ok(told.filter(({ of }) => of === cyd.id).length === 1, "2 ms of 40 are nothing");
+    bench.farUs.set("n3:1", 40_000);
+    await until(ada, () => (rttMs(ada, cyd) ?? 0) > 80);
 
-  // A round trip is kept until the peer leaves.
-  again();
-  const { probes: last } = report(ada);
-  await bench.sleep(120_000);
-  assert.deepEqual(report(ada), { ...report(ada), needs: 0, measured: 0, underWay: 0, probes: last });
-  assert.ok(rttMs(ada, bob) !== undefined);
-  const left = until(ada, () => ada.directory.get(bob.id) === undefined);
-  await bob.close();
-  await bob.endpoint.close();
-  await left;
-  const back = await bench.open(2, { bootstrap: ["n1:1"] });
-  await until(ada, () => ada.directory.get(back.id) !== undefined);
-  assert.equal(rttMs(ada, back), undefined, "another life, maybe elsewhere");
-  assert.deepEqual(
-    [ada, cyd, dan].flatMap((node) => [...node.endpoint.links].filter(({ protocol }) => protocol === PROBE_PROTOCOL)),
-    [],
-  );
-});
+    // A round trip is kept until the peer leaves.
+    again();
+    const { probes: last } = report(ada);
+    await bench.sleep(120_000);
+    assert.deepEqual(report(ada), { ...report(ada), needs: 0, measured: 0, underWay: 0, probes: last });
+    assert.ok(rttMs(ada, bob) !== undefined);
+    const left = until(ada, () => ada.directory.get(bob.id) === undefined);
+    await bob.close();
+    await bob.endpoint.close();
+    await left;
+    const back = await bench.open(2, { bootstrap: ["n1:1"] });
+    await until(ada, () => ada.directory.get(back.id) !== undefined);
+    assert.equal(rttMs(ada, back), undefined, "another life, maybe elsewhere");
+    assert.deepEqual(
+      [ada, cyd, dan].flatMap((node) => [...node.endpoint.links].filter(({ protocol }) => protocol === PROBE_PROTOCOL)),
+      [],
+    );
+  },
+);
 
 story("one that cannot be reached is tried again, and delays no other peer", async (bench) => {
   const [ada, bob, cyd] = (await nodesOf(bench, 3)) as [TestNode, TestNode, TestNode];
@@ -103,47 +106,44 @@ story("one that cannot be reached is tried again, and delays no other peer", asy
   release();
 });
 
-story(
-  "users: a rule with `maxRttMs` measures as long as its events or its wait live; a look does not",
-  async (bench) => {
-    const [ada, bob, cyd] = (await nodesOf(bench, 3)) as [TestNode, TestNode, TestNode];
-    bench.farUs.set("n3:1", 20_000);
-    const near = { maxRttMs: 10 };
-    assert.deepEqual(ada.discovery.peers(near), []);
-    assert.equal(report(ada).needs, 0);
+story("`maxRttMs` measures peers while `events` or `when.found` is active, but not for `peers`", async (bench) => {
+  const [ada, bob, cyd] = (await nodesOf(bench, 3)) as [TestNode, TestNode, TestNode];
+  bench.farUs.set("n3:1", 20_000);
+  const near = { maxRttMs: 10 };
+  assert.deepEqual(ada.discovery.peers(near), []);
+  assert.equal(report(ada).needs, 0);
 
-    const [peer] = await ada.discovery.when.found(near);
-    assert.equal(peer?.id, bob.id);
-    assert.equal(report(ada).needs, 0);
-    assert.deepEqual(
-      ada.discovery.peers({ maxRttMs: 10 }).map(({ id }) => id),
-      [bob.id],
-      "as it was measured",
-    );
+  const [peer] = await ada.discovery.when.found(near);
+  assert.equal(peer?.id, bob.id);
+  assert.equal(report(ada).needs, 0);
+  assert.deepEqual(
+    ada.discovery.peers({ maxRttMs: 10 }).map(({ id }) => id),
+    [bob.id],
+    "as it was measured",
+  );
 
-    const events = ada.discovery.events({ ...near, tags: "eu" });
-    assert.deepEqual([report(ada).needs, report(ada).measured], [1, 0], "nobody has the tag");
-    cyd.discovery.advertise({ addTags: "eu" });
-    await until(ada, () => rttMs(ada, cyd) !== undefined);
-    bench.farUs.delete("n3:1");
-    for await (const event of events) {
-      assert.equal(event.type, "joined");
-      assert.equal(event.type === "joined" && event.peer.id, cyd.id);
-      break;
-    }
-    assert.equal(report(ada).needs, 0);
-    const controller = new AbortController();
-    const gone = assert.rejects(ada.discovery.when.found({ maxRttMs: 0, signal: controller.signal }), /enough/);
-    assert.equal(report(ada).needs, 1);
-    controller.abort(new Error("enough"));
-    await gone;
-    assert.equal(report(ada).needs, 0);
-    const closed = assert.rejects(ada.discovery.when.found({ maxRttMs: 0 }), { code: "closed" });
-    await ada.close();
-    await closed;
-    assert.deepEqual(report(ada), { ...report(ada), needs: 0, underWay: 0 });
-  },
-);
+  const events = ada.discovery.events({ ...near, tags: "eu" });
+  assert.deepEqual([report(ada).needs, report(ada).measured], [1, 0], "nobody has the tag");
+  cyd.discovery.advertise({ addTags: "eu" });
+  await until(ada, () => rttMs(ada, cyd) !== undefined);
+  bench.farUs.delete("n3:1");
+  for await (const event of events) {
+    assert.equal(event.type, "joined");
+    assert.equal(event.type === "joined" && event.peer.id, cyd.id);
+    break;
+  }
+  assert.equal(report(ada).needs, 0);
+  const controller = new AbortController();
+  const gone = assert.rejects(ada.discovery.when.found({ maxRttMs: 0, signal: controller.signal }), /enough/);
+  assert.equal(report(ada).needs, 1);
+  controller.abort(new Error("enough"));
+  await gone;
+  assert.equal(report(ada).needs, 0);
+  const closed = assert.rejects(ada.discovery.when.found({ maxRttMs: 0 }), { code: "closed" });
+  await ada.close();
+  await closed;
+  assert.deepEqual(report(ada), { ...report(ada), needs: 0, underWay: 0 });
+});
 
 story("closing waits for no probe", async (bench) => {
   const [ada] = (await nodesOf(bench, 3)) as [TestNode];
@@ -164,7 +164,7 @@ async function endOf(bench: Bench, link: Link): Promise<LinkClose & { readonly a
   return { ...(await link.closed), atMs: bench.nowMs };
 }
 
-story("a prober gets so many answers, and so much time", async (bench) => {
+story("a probe link is limited in its pings and its duration", async (bench) => {
   const ada = await bench.open(1);
   const idle = await bench.stranger(2, ada, PROBE_PROTOCOL);
   const beginMs = bench.nowMs;
@@ -183,7 +183,7 @@ story("a prober gets so many answers, and so much time", async (bench) => {
   assert.equal((await endOf(bench, garbled)).code, CLOSE.protocolViolation);
 });
 
-story("so many probers at a time are answered; the others are sent away, and leave room behind", async (bench) => {
+story("probe links beyond the limit are rejected until a slot is free", async (bench) => {
   const ada = await bench.open(1);
   const many = range(LIMITS.probeLinksMax).map((number) => bench.stranger(number + 1, ada, PROBE_PROTOCOL));
   const links = await Promise.all(many);

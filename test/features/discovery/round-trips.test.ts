@@ -3,7 +3,7 @@ import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { simulate } from "../../support/simulate.ts";
 
-test("a peer that was killed is measured again in its next life, whatever the network does", async () => {
+test("a killed peer is measured again after its restart, under random network delays", async () => {
   await simulate(
     async (sim) => {
       const ada = await sim.node("ada");
