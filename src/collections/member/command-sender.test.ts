@@ -35,7 +35,7 @@ const list = { kind: KIND.list, collection: "jobs" } as const;
 const push = { ...list, code: 10, lengthMax: 0, value: encoded("job") };
 const shift = { ...list, code: 11, isFirst: true };
 
-test("a program can ask for what it took, however many commands of our own were lost since", async () => {
+test("`outcomeOf` still returns a taken item after many internal commands have lost their replies", async () => {
   const { sender } = lostAnswers();
   await rejects(sender.send([push], {}), { code: "outcome-unknown" });
   const request = { operations: [shift], resultOf: (answer: unknown) => ({ answer }) };

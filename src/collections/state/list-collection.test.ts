@@ -54,7 +54,7 @@ test("a list does what an array does, also after snapshots", () => {
   );
 });
 
-test("a full group takes no more values, unless old ones go for them", () => {
+test("a full group rejects a push, unless it evicts older values", () => {
   const replicas = new Replicas();
   const peer = "00".repeat(32);
   const bytesMax = collectionBytes("list", KINDS[KIND.list], 2) + 10 * itemBytes(encoded("value"));
@@ -68,7 +68,7 @@ test("a full group takes no more values, unless old ones go for them", () => {
   replicas.check();
 });
 
-test("a command counts only if the list was last changed where its caller says", () => {
+test("a conditional command applies only if the list last changed at the expected position", () => {
   const replicas = new Replicas();
   const at = (position: number) => ({ preconditions: [{ type: "whole", collection: "list", position }] as const });
   replicas.write([replicas.push("list", "a"), replicas.push("list", "b")], at(0));

@@ -98,7 +98,7 @@ test("a silent holder loses the lock to the next one, in one command and never e
   replicas.check();
 });
 
-test("several may hold a lock with permits, and all of a dead process are free again", () => {
+test("a lock with permits has several holders, and frees all permits of a dead process", () => {
   const replicas = new LockReplicas();
   for (const number of [1, 2, 3]) equal(replicas.acquire(1, number, { permits: 3 }), number);
   for (const number of [1, 2, 3, 4]) equal(replicas.acquire(2, number, { permits: 3 }), 0);
@@ -137,7 +137,7 @@ test("locks wait for no transaction", () => {
   equal(replicas.acquire(3), 4);
 });
 
-test("only so many calls wait in one group", () => {
+test("the number of lock waiters in a group is limited", () => {
   const replicas = new LockReplicas();
   replicas.acquire(1);
   const who = peer("bob");

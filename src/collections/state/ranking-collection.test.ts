@@ -100,7 +100,7 @@ test("a ranking does what a sorted array does, also after snapshots", () => {
   );
 });
 
-test("a write counts only if the key was last written where its caller says", () => {
+test("a conditional write applies only if the key was last written at the expected position", () => {
   const replicas = new Replicas();
   replicas.write([rank("a", 1, 1)]);
   replicas.write([rank("b", 1, 1)]);

@@ -62,7 +62,7 @@ test("a conditional write that had to wait and comes too late blocks no other ca
   replicas.check();
 });
 
-test("places in the line are equal on a replica that began with a snapshot of an empty one", () => {
+test("the wait queue is the same on a replica that restored a snapshot taken while it was empty", () => {
   const replicas = new Replicas();
   const preconditions = [replicas.precondition("map", "a", 9_999)];
   for (const client of [2, 3]) {
@@ -97,7 +97,7 @@ test("adding keeps the lifetime of the key", () => {
   replicas.check();
 });
 
-test("after its second conflict a call has the turn, for a second", () => {
+test("after its second conflict, a call gets priority on its key", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", 1)]);
   const stale = { client: 2, first: 1, preconditions: [replicas.precondition("map", "a", 0)] };
@@ -164,7 +164,7 @@ test("places of a dead process block no call for long, wherever they are in the 
   replicas.check();
 });
 
-test("names are told apart, whatever came before", () => {
+test("a collection's name is not confused with one that spells its UTF-8 bytes", () => {
   const replicas = new Replicas();
   const [short, long] = ["\u00e9", "\u00c3\u00a9"];
   for (const name of [long, short, long, short]) replicas.write([replicas.put(name, "k", name)]);
@@ -189,7 +189,7 @@ test("a command cannot use one name for two kinds", () => {
   replicas.check();
 });
 
-test("the answers that a client lacks are kept, and no others", () => {
+test("only the results that a client has not received are kept", () => {
   const replicas = new Replicas();
   for (let call = 1; call <= 5; call++) replicas.write([add("a", 1)], { call });
   replicas.write([add("a", 1)], { call: 6, settled: 4, doubtful: [2] });
@@ -201,7 +201,7 @@ test("the answers that a client lacks are kept, and no others", () => {
   replicas.check();
 });
 
-test("a key that lives as long as its process is removed by the leader alone", () => {
+test("an overdue leased key stays until the leader expires it", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", "mine", { leaseMs: 5_000 })], { client: 2 });
   replicas.timeMs += 60_000;
@@ -213,7 +213,7 @@ test("a key that lives as long as its process is removed by the leader alone", (
   replicas.check();
 });
 
-test("what ends a lock or a key is never refused", () => {
+test("releasing a lock or a leased key is never rejected, even for the wrong kind of collection", () => {
   const replicas = new Replicas();
   replicas.write([replicas.put("map", "a", 1)]);
   const release = { code: 31, kind: KIND.locks, collection: "map", key: "a", number: 1 } as Operation;

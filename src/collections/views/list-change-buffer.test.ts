@@ -98,7 +98,7 @@ test("each change has its index, and leads to the list", () => {
   deepEqual(reader.replicas.values("list"), [8, "c", "d"]);
 });
 
-test("a reader begins behind a position, and learns that items are gone that it did not know", () => {
+test("a reader resumes after a position, and gets a `reset` if unread items were evicted", () => {
   const reader = new Reader();
   for (const value of ["a", "b", "c", "d", "e"]) reader.push([value], 3);
   const from = (since: number): readonly Event[] => {

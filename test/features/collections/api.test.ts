@@ -217,36 +217,39 @@ scenario("many entries at once, however long their keys and values are", async (
   await rejects(sending, /enough/);
 });
 
-scenario("a transaction refuses what cannot be a part of it", async (nodes) => {
-  const network = await nodes.start("ada");
-  const [group, other] = ["shop", "other"].map((name) => network.collections.join(name, { expect: 1 })) as [
-    CollectionGroup,
-    CollectionGroup,
-  ];
-  await Promise.all([group.when.online(), other.when.online()]);
-  const [users, others] = [group.collection(Users), other.collection(Users)];
-  await rejects(
-    group.transaction((on) => on(others).set("x", { nick: "x" })),
-    isCode("bad-option"),
-  );
-  await rejects(
-    group.transaction(() => void users.setMany([["x", { nick: "x" }]])),
-    isCode("bad-option"),
-  );
-  await rejects(
-    group.transaction(() => void group.transaction(() => {})),
-    /cannot be part of a transaction/,
-  );
-  // To open a collection is not to look at all of it.
-  const before = group.transaction((on) => on(group.collection(Users)).set("mine", { nick: "x" }));
-  await Promise.all([users.set("theirs", { nick: "x" }), before]);
-  const texts = group.collection(defineMap<string, string>("texts"));
-  await texts.set("x", "no number");
-  const sum = group.transaction((on) => on(texts as never as typeof counts).increment("x", 1));
-  const counts = group.collection(Counts);
-  await rejects(sum, isCode("bad-option"));
-  deepEqual([users.size, others.size, texts.get("x")], [2, 0, "no number"]);
-});
+scenario(
+  "a transaction rejects another group's collections, `setMany`, nesting and invalid increments",
+  async (nodes) => {
+    const network = await nodes.start("ada");
+    const [group, other] = ["shop", "other"].map((name) => network.collections.join(name, { expect: 1 })) as [
+      CollectionGroup,
+      CollectionGroup,
+    ];
+    await Promise.all([group.when.online(), other.when.online()]);
+    const [users, others] = [group.collection(Users), other.collection(Users)];
+    await rejects(
+      group.transaction((on) => on(others).set("x", { nick: "x" })),
+      isCode("bad-option"),
+    );
+    await rejects(
+      group.transaction(() => void users.setMany([["x", { nick: "x" }]])),
+      isCode("bad-option"),
+    );
+    await rejects(
+      group.transaction(() => void group.transaction(() => {})),
+      /cannot be part of a transaction/,
+    );
+    // To open a collection is not to look at all of it.
+    const before = group.transaction((on) => on(group.collection(Users)).set("mine", { nick: "x" }));
+    await Promise.all([users.set("theirs", { nick: "x" }), before]);
+    const texts = group.collection(defineMap<string, string>("texts"));
+    await texts.set("x", "no number");
+    const sum = group.transaction((on) => on(texts as never as typeof counts).increment("x", 1));
+    const counts = group.collection(Counts);
+    await rejects(sum, isCode("bad-option"));
+    deepEqual([users.size, others.size, texts.get("x")], [2, 0, "no number"]);
+  },
+);
 
 scenario("what a group exported opens as another group", async (nodes) => {
   const [group] = (await groupsOf(nodes, ["ada"])) as [CollectionGroup];

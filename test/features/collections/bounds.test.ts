@@ -40,7 +40,7 @@ async function fill(group: CollectionGroup, prefix: string): Promise<MosaikError
   }
 }
 
-scenario("a full group refuses what adds to it, goes on with the rest, and restarts", async (nodes) => {
+scenario("a full group rejects only the writes that would grow it, even after a restart", async (nodes) => {
   const disks = disksOf(nodes);
   const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
   await online(nodes, groups);
@@ -124,24 +124,21 @@ scenario("the smallest bound of the voters counts, until its voter is gone for a
   equal(later.details.bytesMax, 2 * BYTES_MAX);
 });
 
-scenario(
-  "a member that allows less than the group holds loads nothing and ends, and the others go on",
-  async (nodes) => {
-    const disks = disksOf(nodes);
-    const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
-    await online(nodes, groups);
-    await fill(groups[0] as CollectionGroup, "a");
-    nodes.kill("cyd");
-    const lower = await join(nodes, "cyd", { disk: disks[2] as NodeDisk, maxBytes: BYTES_MAX / 2 });
-    const error = await nodes.within(20_000, lower.closed);
-    ok(MosaikError.is(error, "group-full"));
-    match(error.message, /raise it/);
-    await rejects(lower.when.online(), { code: "group-full" });
-    await expectProblem(nodes, "cyd", "ended", /this member's `maxBytes` is 32768: raise it/);
-    equal((await (groups[1] as CollectionGroup).collection(Texts).delete("a-0")).result, true);
-    expectErrors(nodes, "the group's member stopped");
-  },
-);
+scenario("a member whose `maxBytes` is below the group's size stops, and the others continue", async (nodes) => {
+  const disks = disksOf(nodes);
+  const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
+  await online(nodes, groups);
+  await fill(groups[0] as CollectionGroup, "a");
+  nodes.kill("cyd");
+  const lower = await join(nodes, "cyd", { disk: disks[2] as NodeDisk, maxBytes: BYTES_MAX / 2 });
+  const error = await nodes.within(20_000, lower.closed);
+  ok(MosaikError.is(error, "group-full"));
+  match(error.message, /raise it/);
+  await rejects(lower.when.online(), { code: "group-full" });
+  await expectProblem(nodes, "cyd", "ended", /this member's `maxBytes` is 32768: raise it/);
+  equal((await (groups[1] as CollectionGroup).collection(Texts).delete("a-0")).result, true);
+  expectErrors(nodes, "the group's member stopped");
+});
 
 scenario("giving lifetimes to the entries of a full group ends no observer, and its backup restores", async (nodes) => {
   const maxBytes = BYTES_MAX;

@@ -10,7 +10,7 @@ const ROUND_MS = 10_000;
 /** As between continents: three commands a second, one after the other. */
 const SLOWNESS_US = 100_000;
 
-scenario("where more calls want a key than their time allows, some go on succeeding", async (nodes) => {
+scenario("some calls keep succeeding when a key is too contended for all to meet their deadlines", async (nodes) => {
   const groups = await three(nodes);
   nodes.slownessUs = SLOWNESS_US;
   let done = 0;

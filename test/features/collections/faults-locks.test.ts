@@ -65,7 +65,7 @@ scenario("a dead lock waiter is skipped", async (nodes) => {
   await next.release();
 });
 
-scenario("a holder that stood still knows at once that it lost the lock", async (nodes) => {
+scenario("a holder that was paused knows immediately that it lost the lock", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const held = await ada.locks.acquire("o", LEASE);
   const work = ada.locks.run("other", () => nodes.sleep(2 * LEASE_MS), LEASE);
@@ -136,7 +136,7 @@ scenario("a wait that is aborted in the step that grants the lock leaves it free
   equal(cyd.locks.holders("o").length, 0);
 });
 
-scenario("a release without a leader is made up for", async (nodes) => {
+scenario("a release during an outage takes effect once there is a leader again", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const terms = { leaseMs: 120_000 };
   const held = await ada.locks.acquire("o", terms);
@@ -166,7 +166,7 @@ scenario("all permits of a process that was killed are free again", async (nodes
   await Promise.all(taken.map((seat) => seat.release()));
 });
 
-scenario("the next who waits has the lock within a round trip", async (nodes) => {
+scenario("the next waiter gets the lock within a round trip", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const first = await nodes.within(1_000, ada.locks.acquire("o", LEASE));
   const second = bob.locks.acquire("o", LEASE);
@@ -223,30 +223,33 @@ scenario("no key of a live process expires because the group had no leader", asy
   deepEqual(positions(), written);
 });
 
-scenario("a key that lapsed while its process stood still comes back, unless somebody else decided", async (nodes) => {
-  const [ada, bob, , dan] = await open(nodes);
-  for (const key of ["a", "b", "c"]) await dan.states.set(key, "dan", LEASE);
-  await nodes.sleep(3 * LEASE_MS);
-  equal(ada.states.size, 3);
-  const machine = nodes.world.node("dan");
-  machine.pause();
-  await nodes.within(
-    LEASE_MS + 1_000,
-    ada.group.when.matches(() => ada.states.size === 0),
-  );
-  await ada.states.set("b", "ada");
-  await bob.states.delete("c");
-  machine.resume();
-  await nodes.within(
-    LEASE_MS,
-    ada.group.when.matches(() => ada.states.has("a")),
-  );
-  await nodes.sleep(LEASE_MS);
-  deepEqual([...ada.states].sort(), [
-    ["a", "dan"],
-    ["b", "ada"],
-  ]);
-});
+scenario(
+  "a leased key that expired while its process was paused returns, unless another node has set or deleted it",
+  async (nodes) => {
+    const [ada, bob, , dan] = await open(nodes);
+    for (const key of ["a", "b", "c"]) await dan.states.set(key, "dan", LEASE);
+    await nodes.sleep(3 * LEASE_MS);
+    equal(ada.states.size, 3);
+    const machine = nodes.world.node("dan");
+    machine.pause();
+    await nodes.within(
+      LEASE_MS + 1_000,
+      ada.group.when.matches(() => ada.states.size === 0),
+    );
+    await ada.states.set("b", "ada");
+    await bob.states.delete("c");
+    machine.resume();
+    await nodes.within(
+      LEASE_MS,
+      ada.group.when.matches(() => ada.states.has("a")),
+    );
+    await nodes.sleep(LEASE_MS);
+    deepEqual([...ada.states].sort(), [
+      ["a", "dan"],
+      ["b", "ada"],
+    ]);
+  },
+);
 
 scenario("a touch does not bring back what another request deleted", async (nodes) => {
   const [ada, bob] = await open(nodes);

@@ -39,42 +39,45 @@ scenario("a list does on all nodes what an array does", async (nodes) => {
   deepEqual([(await bob.pop()).result, (await bob.pop()).result, bob.length, bob.changedAt], ["b", undefined, 0, 0]);
 });
 
-scenario("what a member takes is its own, though its state came as a snapshot meanwhile", async (nodes) => {
-  const groups = await three(nodes);
-  const names = ["ada", "bob", "cyd"];
-  const away = groups.findIndex((group) => !group.isLeader);
-  const [name, others] = [names[away] as string, names.filter((_, at) => at !== away)];
-  const list = groups[away]?.collection(Messages) as ReplicatedList<string>;
-  const other = groups.find((group) => group.isLeader)?.collection(Messages) as ReplicatedList<string>;
-  await list.pushMany(["a", "b", "c"]);
-  // It still sends, and hears nothing.
-  nodes.deafen([name], others);
-  const options = { timeoutMs: 60_000 };
-  const taking = Promise.all([list.pop(options), list.shift(options)]);
-  const unknown = await nodes.within(
-    5_000,
-    list.pop({ timeoutMs: 1_000 }).catch((error: unknown) => error),
-  );
-  ok(MosaikError.is(unknown, "outcome-unknown"));
-  await nodes.within(
-    5_000,
-    nodes.until(() => other.length === 0),
-  );
-  nodes.cut([name], others);
-  for (let at = 0; at < 80; at++) await other.push(`${at}`);
-  // The connections must be given up first. Otherwise messages under way would still arrive.
-  await nodes.sleep(12_000);
-  nodes.heal();
-  const taken = await nodes.within(30_000, taking);
-  deepEqual(
-    taken.map(({ result }) => result),
-    ["c", "a"],
-  );
-  equal((await groups[away]?.outcomeOf(unknown.details.receipt))?.result, "b");
-  equal(snapshotsOf(nodes, name), 1);
-});
+scenario(
+  "`pop` and `shift` return the right items even if the member catches up from a snapshot meanwhile",
+  async (nodes) => {
+    const groups = await three(nodes);
+    const names = ["ada", "bob", "cyd"];
+    const away = groups.findIndex((group) => !group.isLeader);
+    const [name, others] = [names[away] as string, names.filter((_, at) => at !== away)];
+    const list = groups[away]?.collection(Messages) as ReplicatedList<string>;
+    const other = groups.find((group) => group.isLeader)?.collection(Messages) as ReplicatedList<string>;
+    await list.pushMany(["a", "b", "c"]);
+    // It still sends, and hears nothing.
+    nodes.deafen([name], others);
+    const options = { timeoutMs: 60_000 };
+    const taking = Promise.all([list.pop(options), list.shift(options)]);
+    const unknown = await nodes.within(
+      5_000,
+      list.pop({ timeoutMs: 1_000 }).catch((error: unknown) => error),
+    );
+    ok(MosaikError.is(unknown, "outcome-unknown"));
+    await nodes.within(
+      5_000,
+      nodes.until(() => other.length === 0),
+    );
+    nodes.cut([name], others);
+    for (let at = 0; at < 80; at++) await other.push(`${at}`);
+    // The connections must be given up first. Otherwise messages under way would still arrive.
+    await nodes.sleep(12_000);
+    nodes.heal();
+    const taken = await nodes.within(30_000, taking);
+    deepEqual(
+      taken.map(({ result }) => result),
+      ["c", "a"],
+    );
+    equal((await groups[away]?.outcomeOf(unknown.details.receipt))?.result, "b");
+    equal(snapshotsOf(nodes, name), 1);
+  },
+);
 
-scenario("members with different lengths for a list have the same one, also after restarts", async (nodes) => {
+scenario("members with different `maxLength` values hold the same list, even after restarts", async (nodes) => {
   const names = ["ada", "bob", "cyd"];
   const disks = names.map((name) => new SimDisk(name, nodes.world.random.fork(`disk/${name}`)));
   const lists = [8, 20, 12].map((maxLength) => defineList<number>("log", { maxLength }));
@@ -108,7 +111,7 @@ scenario("members with different lengths for a list have the same one, also afte
   for (const group of groups) deepEqual([...group.collection(lists[0] as (typeof lists)[number])], expected);
 });
 
-scenario("a reader goes on after a restart with what it did not read", async (nodes) => {
+scenario("`watch({ since })` resumes with the unread items, after a `reset` if some were evicted", async (nodes) => {
   const [ada, bob] = await three(nodes);
   const Log = defineList<number>("log", { maxLength: 10 });
   const [log, read] = [ada.collection(Log), bob.collection(Log)];

@@ -46,45 +46,48 @@ scenario("a priority queue keeps the highest, in order", async (nodes) => {
   deepEqual([bob.size, (await bob.takeMin()).result, (await bob.delete("a")).result], [0, undefined, false]);
 });
 
-scenario("who takes an item learns which one, though the state came as a snapshot meanwhile", async (nodes) => {
-  const groups = await three(nodes);
-  const names = ["ada", "bob", "cyd"];
-  const away = groups.findIndex((group) => !group.isLeader);
-  const [name, others] = [names[away] as string, names.filter((_, at) => at !== away)];
-  const Work = definePriorityQueue<bigint, string>("work");
-  const own = groups[away]?.collection(Work) as PriorityQueue<bigint, string>;
-  const other = groups.find((group) => group.isLeader)?.collection(Work) as PriorityQueue<bigint, string>;
-  for (const key of [1n, 2n, 3n]) await own.set({ key, priority: Number(key), value: `job ${key}` });
-  // It still sends, and hears nothing.
-  nodes.deafen([name], others);
-  const options = { timeoutMs: 60_000 };
-  const taking = Promise.all([own.takeMax(options), own.takeMin(options)]);
-  const doubtful = await nodes.within(
-    5_000,
-    own.takeMin({ timeoutMs: 1_000 }).catch((error: unknown) => error),
-  );
-  ok(MosaikError.is(doubtful, "outcome-unknown"));
-  await nodes.within(
-    5_000,
-    nodes.until(() => other.size === 0),
-  );
-  nodes.cut([name], others);
-  for (let at = 0; at < 80; at++) await other.set({ key: 9n, priority: at, value: "other" });
-  // The connections must be given up first. Otherwise messages under way would still arrive.
-  await nodes.sleep(12_000);
-  nodes.heal();
-  const taken = await nodes.within(30_000, taking);
-  deepEqual(
-    taken.map(({ result }) => result),
-    [
-      { key: 3n, priority: 3, value: "job 3" },
-      { key: 1n, priority: 1, value: "job 1" },
-    ],
-  );
-  const outcome = await groups[away]?.outcomeOf(doubtful.details.receipt);
-  deepEqual(outcome?.result, { key: 2n, priority: 2, value: "job 2" });
-  equal(snapshotsOf(nodes, name), 1);
-});
+scenario(
+  "`takeMin` and `takeMax` return the right items even if the member catches up from a snapshot meanwhile",
+  async (nodes) => {
+    const groups = await three(nodes);
+    const names = ["ada", "bob", "cyd"];
+    const away = groups.findIndex((group) => !group.isLeader);
+    const [name, others] = [names[away] as string, names.filter((_, at) => at !== away)];
+    const Work = definePriorityQueue<bigint, string>("work");
+    const own = groups[away]?.collection(Work) as PriorityQueue<bigint, string>;
+    const other = groups.find((group) => group.isLeader)?.collection(Work) as PriorityQueue<bigint, string>;
+    for (const key of [1n, 2n, 3n]) await own.set({ key, priority: Number(key), value: `job ${key}` });
+    // It still sends, and hears nothing.
+    nodes.deafen([name], others);
+    const options = { timeoutMs: 60_000 };
+    const taking = Promise.all([own.takeMax(options), own.takeMin(options)]);
+    const doubtful = await nodes.within(
+      5_000,
+      own.takeMin({ timeoutMs: 1_000 }).catch((error: unknown) => error),
+    );
+    ok(MosaikError.is(doubtful, "outcome-unknown"));
+    await nodes.within(
+      5_000,
+      nodes.until(() => other.size === 0),
+    );
+    nodes.cut([name], others);
+    for (let at = 0; at < 80; at++) await other.set({ key: 9n, priority: at, value: "other" });
+    // The connections must be given up first. Otherwise messages under way would still arrive.
+    await nodes.sleep(12_000);
+    nodes.heal();
+    const taken = await nodes.within(30_000, taking);
+    deepEqual(
+      taken.map(({ result }) => result),
+      [
+        { key: 3n, priority: 3, value: "job 3" },
+        { key: 1n, priority: 1, value: "job 1" },
+      ],
+    );
+    const outcome = await groups[away]?.outcomeOf(doubtful.details.receipt);
+    deepEqual(outcome?.result, { key: 2n, priority: 2, value: "job 2" });
+    equal(snapshotsOf(nodes, name), 1);
+  },
+);
 
 scenario("a transaction depends on the keys that it reads, and sees what it wrote", async (nodes) => {
   const groups = await three(nodes);
