@@ -18,7 +18,7 @@ import { encodeNews, FRAME, GOSSIP_FRAMES } from "./gossip/messages.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 
-story("ten nodes that name one bootstrap all know all", async (bench) => {
+story("ten nodes with one bootstrap address all discover each other", async (bench) => {
   const nodes = await Promise.all(range(10).map((number) => bench.open(number, { bootstrap: ["n1:1"] })));
   await found(nodes, 9);
   assert.ok(bench.nowMs < 1_000, `${bench.nowMs} ms`);
@@ -429,7 +429,7 @@ story("a peer that floods us with signed entries delays no other", async (bench)
   assert.equal(mallory.isOpen, true);
 });
 
-test("one seed gives one history", async () => {
+test("the same seed reproduces the same run", async () => {
   const run = async (seed: number): Promise<string> => {
     const bench = new Bench(seed);
     return bench.world.run(async () => {

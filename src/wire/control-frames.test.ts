@@ -73,7 +73,7 @@ describe("Hello", () => {
     fc.assert(fc.property(hello, (sent) => deepEqual(decodeHello(encodeHello(sent)), sent)));
   });
 
-  it("makes a value or a DecodeError of any bytes", () => {
+  it("decodes or throws a DecodeError, however it is damaged", () => {
     fc.assert(fc.property(damaged(hello.map(encodeHello)), (bytes) => valueOrDecodeError(() => decodeHello(bytes))));
   });
 
@@ -177,7 +177,7 @@ describe("the close frame", () => {
     );
   });
 
-  it("makes a value or a DecodeError of any bytes", () => {
+  it("decodes or throws a DecodeError, however it is damaged", () => {
     fc.assert(fc.property(damaged(notice.map(encodeClose)), (bytes) => valueOrDecodeError(() => decodeClose(bytes))));
   });
 

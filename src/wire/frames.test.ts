@@ -147,7 +147,7 @@ describe("FrameDecoder", () => {
     );
   });
 
-  it("allocates for what came, not for what was announced", () => {
+  it("allocates for the bytes received, not for the announced length", () => {
     const size = 4 * 1024 * 1024;
     const decoders: FrameDecoder[] = [];
     const before = process.memoryUsage().arrayBuffers;

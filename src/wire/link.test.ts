@@ -145,7 +145,7 @@ describe("the hello", () => {
     equal(ada.link.isOpen, true);
   });
 
-  it("reports a bug of the acceptor's own, and leaves nothing behind", async () => {
+  it("reports a throw in `accept` as a bug, and closes both sides", async () => {
     const bench = new Bench();
     const bug = new TypeError("oops");
     const ends = await bench.refusal(

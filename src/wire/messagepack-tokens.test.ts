@@ -68,7 +68,7 @@ describe("form 2 of values", () => {
     );
   });
 
-  it("has invalid dates, which `deepStrictEqual` takes for different ones", () => {
+  it("round-trips an invalid date", () => {
     const { bytes, form } = encodeMessagePack([new Date(Number.NaN)], 2);
     equal(form, 2);
     const [got] = decodeMessagePack(bytes, 2) as [Date];

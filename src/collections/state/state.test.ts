@@ -128,7 +128,7 @@ test("a call that does not use its turn loses it", () => {
   replicas.check();
 });
 
-test("a call that says that it waits keeps its place, and one that gives up leaves it", () => {
+test("a queued call keeps its place by sending keep-alives, and loses it when it gives up", () => {
   const replicas = new Replicas();
   const waits = (client: number) =>
     replicas.write([], { client, isRepeated: true, preconditions: [replicas.precondition("map", "a", 9)] });

@@ -252,7 +252,7 @@ const stateOf = (catalog: Catalog): unknown =>
     return record?.state === "departed" ? record.departure.startMs : undefined;
   });
 
-test("catalogs that heard the same agree, whatever the order and however often", () => {
+test("catalogs that receive the same records converge, regardless of order and duplicates", () => {
   const shuffled = news.chain((list) =>
     fc.tuple(fc.constant(list), fc.shuffledSubarray([...list, ...list], { minLength: 2 * list.length })),
   );

@@ -13,7 +13,7 @@ test("nodes of a process keep one copy of a proven entry", () => {
   assert.equal(verifiedEntries.entry(bytes.slice(), signature.slice(), NETWORK), first);
 });
 
-test("only bytes that are equal to proven ones are taken without a proof", () => {
+test("only an entry whose bytes equal a verified one skips verification", () => {
   const verifiedEntries = new SignatureCache();
   const { bytes, signature } = signedAt(1, 1_000, 2_000);
   verifiedEntries.entry(bytes, signature, NETWORK);

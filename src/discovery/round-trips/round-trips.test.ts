@@ -219,7 +219,7 @@ test("pongs that were not asked for, and links that end, give no measurement", a
   });
 });
 
-test("one seed, one history of round trips", async () => {
+test("the same seed reproduces the same round trips", async () => {
   const history = async (seed: number): Promise<unknown> => {
     const bench = new Bench(seed);
     let told: unknown;

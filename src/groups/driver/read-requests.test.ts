@@ -54,7 +54,7 @@ describe("strong reads", () => {
     await later.done;
   });
 
-  it("waits until the replica is where the leader was", async () => {
+  it("wait until the replica has applied the leader's read index", async () => {
     const bench = new Bench();
     bench.route();
     let isDone = false;

@@ -38,7 +38,7 @@ function append(first: number, count: number, bytes: number): Envelope {
 
 const sizeOf = (frame: MemberFrame): number => encodeFrame(frame).payload.length;
 
-test("a step that fills a follower's window is more than one frame, in order", () => {
+test("appends that fill a follower's window are split into several frames, in order", () => {
   const steps = Array.from({ length: LIMITS.inflightBytesMax / LIMITS.appendBytesMax }, (_, i) =>
     append(1 + 16 * i, 16, 65_536),
   );

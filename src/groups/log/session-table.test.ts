@@ -101,7 +101,7 @@ describe("the end of a session", () => {
     equal(table.admit(9, 1), "apply");
   });
 
-  it("says what became of a batch: where it was applied, that it never will be, or that it may still come", () => {
+  it("the table reports whether a batch was applied, is still pending, or will never be applied", () => {
     const table = new SessionTable();
     table.begin(5, key("ada"), peer("ada"));
     for (let number = 1; number <= 40; number++) {

@@ -356,7 +356,7 @@ describe("the object form", () => {
   }
   const Sum = defineStateMachine("sum", { create: makeSum, codec: bytes, version: 2 });
 
-  test("uses its own codec and one name for all", () => {
+  test("uses its own codec, and names every command `apply`", () => {
     const runtime = runtimeOf(Sum);
     deepEqual([runtime.codecName, runtime.version, runtime.commandNames], ["one-byte", 2, []]);
     deepEqual(encodeCommand(runtime, 7), new Uint8Array([7]));

@@ -222,7 +222,7 @@ describe("a command that throws", () => {
     for (let time = 0; time < tried + 10; time++) ok(isTried());
   });
 
-  test("is never tried where the state cannot be seen, or is no plain data", () => {
+  test("gets no trial run if the state is hidden or is not plain data", () => {
     class Book {
       #sum = 1;
       add(by: number): number {

@@ -16,7 +16,7 @@ function leading(name: string, term: number): MemberConnection {
 }
 
 describe("a non-voter that leaves", () => {
-  it("believes the latest leader that it sees, and not one that was deposed", async () => {
+  it("trusts only the leader with the highest term, not a deposed one", async () => {
     const world = new VirtualWorld({ seed: 1 });
     const [deposed, leader] = [leading("ada", 3), leading("bob", 4)];
     let hasLeft = false;

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { Shutdown, type ShutdownOptions } from "./shutdown.ts";
 
-it("a listener for the end finds the member closed, however it ends", async () => {
+it("`onEnd` sees the shutdown in flight, whether the member stops, leaves or closes", async () => {
   const seen: boolean[] = [];
   const world = new VirtualWorld({ seed: 1 });
   await world.run(async () => {

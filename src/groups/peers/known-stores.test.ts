@@ -70,7 +70,7 @@ describe("the known stores of peers", () => {
     equal(knownStores.refusalOf(ADA, STORE, opened("abc")), undefined);
   });
 
-  it("is bounded: the peer seen last is forgotten last", () => {
+  it("are bounded, and the least recently seen peer is forgotten first", () => {
     const knownStores = having(opened("ab"));
     for (let i = 1; i < LIMITS.memberConnectionsMax; i++) knownStores.remember(peer(`peer ${i}`), STORE, opened("ab"));
     knownStores.remember(ADA, STORE, opened("abc"));

@@ -317,7 +317,7 @@ describe("a replica", () => {
     deepEqual(fates, [{ type: "applied", position: 2, isRejected: true }, { type: "never" }]);
   });
 
-  it("a command whose bytes its machine does not know fails as one that throws", () => {
+  it("a command that cannot be decoded fails like one that throws", () => {
     const garbage: Entry = {
       ...adds(4, 3, 1, [1]),
       data: encodeRun({ session: 3, number: 1, timeMs: 1, batches: [batchOf([Uint8Array.of(0xc1, 0xff)])] }),

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { LIMITS } from "../../env/index.ts";
 import { SnapshotChunker } from "./snapshot-chunker.ts";
 
-it("pieces come out as they went in, in chunks of about one size", () => {
+it("pieces are joined unchanged into chunks of similar size", () => {
   const chunker = new SnapshotChunker();
   const pieces = Array.from({ length: 40 }, (_, i) => new Uint8Array(20_000 + i).fill(i));
   const chunks = [...pieces.map((piece) => chunker.add(piece)), chunker.end()].filter((chunk) => chunk !== undefined);

@@ -86,7 +86,7 @@ describe("a snapshot's data", () => {
     throws(() => decode(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff, 1)), DecodeError);
   });
 
-  it("holds no chunk that could not be read again", () => {
+  it("rejects a chunk that would be too large to read back", () => {
     throws(() => encode([new Uint8Array(LIMITS.snapshotPartBytesMax)]), RangeError);
   });
 });

@@ -15,7 +15,7 @@ test("known answers of RFC 3720, and the check value of the catalogue of CRCs", 
   for (const [bytes, expected] of rows) equal(crc32c(bytes), expected);
 });
 
-test("a sum in two parts is the sum of the whole, wherever it is cut and starts", () => {
+test("an incremental checksum equals that of the whole input, for any split or offset", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200, size: "max" }), fc.nat(200), fc.nat(20), (bytes, cut, from) => {
       const middle = Math.min(cut, bytes.length);

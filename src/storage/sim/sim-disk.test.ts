@@ -80,7 +80,7 @@ test("a failed sync rejects its changes and all after them; the next life begins
   deepEqual(steps, ["1 open ok", "2 sync 1 ok", "3 sync 1 EIO", "4 open ok"]);
 });
 
-test("a slow disk takes its time", async () => {
+test("an append waits for the disk's sync delay", async () => {
   const world = new VirtualWorld({ seed: 1 });
   const disk = new SimDisk("ada", world.random.fork("disk"));
   await world.run(async () => {

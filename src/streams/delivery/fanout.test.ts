@@ -172,7 +172,7 @@ describe("`drop-oldest`", () => {
   const limits: QueueLimits = { maxQueued: 100_000, maxQueuedBytes: 8 << 20, lagging: "drop-oldest" };
   const write = (writer: ByteWriter, value: Uint8Array): void => void writer.fixed(value);
 
-  it("makes room by bytes in one pass, however many small values go", () => {
+  it("frees enough bytes in one pass, however many small values it drops", () => {
     const outflow = fanoutOf<Uint8Array>({ limits, write });
     const subscriber = outflow.enter(stuck, undefined, () => {});
     ok(subscriber !== undefined);

@@ -47,7 +47,7 @@ scenario("what one member writes, the others read once they have reached its pos
   deepEqual([theirs.has("x"), theirs.size, [...theirs]], [false, 0, []]);
 });
 
-scenario("a member that was never online does not answer", async (nodes) => {
+scenario("reads throw `not-ready` until the member has been online", async (nodes) => {
   const network = await nodes.start("ada");
   const group = network.collections.join("shop", { expect: 2 });
   const users = group.collection(Users);
@@ -197,7 +197,7 @@ scenario("a network closes in order while calls wait for their turn", async (nod
   throws(() => counts.get("a"), isCode("closed"));
 });
 
-scenario("many entries at once, however long their keys and values are", async (nodes) => {
+scenario("`setMany` accepts many entries with long keys and values, and can be aborted", async (nodes) => {
   const [group] = (await groupsOf(nodes, ["ada"])) as [CollectionGroup];
   const texts = group.collection(defineMap<string, string>("texts"));
   const keys = Array.from({ length: 5_000 }, (_, at) => `${at}${"k".repeat(260)}`);
@@ -265,7 +265,7 @@ scenario("what a group exported opens as another group", async (nodes) => {
   equal(copy.collection(Users).size, 2);
 });
 
-scenario("a wrong call of one lock leaves the others as they are", async (nodes) => {
+scenario("a `definition-conflict` on one lock does not affect other locks", async (nodes) => {
   const [a, b] = (await groupsOf(nodes, ["ada", "bob"])) as [CollectionGroup, CollectionGroup];
   const wrong = a.collection(defineLocks("users"));
   await a.collection(Users).set("x", { nick: "x" });

@@ -75,7 +75,7 @@ scenario("a full group rejects only the writes that would grow it, even after a 
   for (const name of NAMES) await expectResolved(nodes, name, "group-full");
 });
 
-scenario("a lifetime goes on after a restart from a snapshot", async (nodes) => {
+scenario("a TTL continues after a restart from a snapshot", async (nodes) => {
   const disks = disksOf(nodes);
   const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
   await online(nodes, groups);

@@ -224,7 +224,7 @@ describe("programs on collections do what they say", { concurrency: 2 }, () => {
     deepEqual(copy.collection(defineMap("orders")).get("o-1"), { cents: 1_200 });
   });
 
-  it("the scores are the hundred best", async () => {
+  it("the leaderboard keeps the top hundred scores", async () => {
     await using programs = new RunningPrograms();
     await using root = await seed("game", undefined);
     const places = { '"game")': `"game", { bootstrap: "${root.address}" })` };

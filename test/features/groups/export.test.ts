@@ -180,7 +180,7 @@ scenario("a state machine that cannot both take and restore snapshots cannot imp
   }
 });
 
-scenario("a member whose source never answers closes all the same", async (nodes) => {
+scenario("a member can close while its import source hangs", async (nodes) => {
   const network = await nodes.start("dan");
   let wasEnded = false;
   const from: AsyncIterable<Uint8Array> = {

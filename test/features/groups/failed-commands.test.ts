@@ -126,7 +126,7 @@ scenario("a command that throws fails for its caller alone, with the cause", asy
   for (const group of groups) equal(group.state, "online");
 });
 
-scenario("of several commands in one step the others are applied, as with a rejection", async (nodes) => {
+scenario("if one command of `executeMany` throws, the others are still applied", async (nodes) => {
   const members = new Members(nodes);
   for (const group of await members.found(() => shop())) {
     await rejects(group.executeMany([good("a"), bad("b"), good("c")]), { code: "command-failed", outcome: "applied" });

@@ -131,7 +131,7 @@ scenario("whileLeader: work that throws after its signal aborted ends nothing", 
 });
 
 scenario(
-  "whileLeader: on a closed handle it is over at once; of two handles, one close leaves the other's work alone",
+  "whileLeader: returns immediately on a closed handle, and closing one handle does not abort another's work",
   async (nodes) => {
     const network = await nodes.start("ada");
     const join = (): Counters => network.groups.join("counter", { expect: 1, machine: Counter });

@@ -139,7 +139,7 @@ scenario("two handles of one member: the last that closes ends it", async (nodes
   deepEqual(await three.query("value"), { position: 0, result: 0 });
 });
 
-scenario("another machine under the same name on one node is a conflict", async (nodes) => {
+scenario("joining a group again with a different state machine is a `definition-conflict`", async (nodes) => {
   const network = await nodes.start("ada");
   network.groups.join("counter", { expect: 1, machine: Counter });
   throws(() => network.groups.join("counter", { expect: 1, machine: Other }), {

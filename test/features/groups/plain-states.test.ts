@@ -51,7 +51,7 @@ const Tree = defineMachine("tree", {
   queries: { count: ({ root }) => root.children.length },
 });
 
-scenario("a state that holds itself keeps its log, and the group goes on", async (nodes) => {
+scenario("a group keeps serving although its state has a circular reference", async (nodes) => {
   const groups: Group<typeof Tree>[] = [];
   for (const name of ["ada", "bob", "cyd"]) {
     const network = await nodes.start(name);

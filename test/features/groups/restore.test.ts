@@ -290,7 +290,7 @@ scenario(
 );
 
 scenario(
-  "a backup that was read too late is forgotten",
+  "a backup that is still being read when the node joins an existing group is never restored",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);

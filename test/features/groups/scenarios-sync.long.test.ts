@@ -181,7 +181,7 @@ for (const [size, batch] of [
   });
 }
 
-play("many_readers: five come at once to 1,000 items", async (nodes) => {
+play("many_readers: five readers sync 1,000 items concurrently", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 1_000, 100);
   const late: Shelves[] = [];
@@ -190,7 +190,7 @@ play("many_readers: five come at once to 1,000 items", async (nodes) => {
   await converge(nodes, [writer, reader, ...late], 10_000, 1_000);
 });
 
-play("incremental_after_convergence: 500, and then 500 one by one", async (nodes) => {
+play("incremental_after_convergence: a reader syncs 500 items, and then follows 500 single writes", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 500, 100);
   const late = await read(nodes, "late");
@@ -238,7 +238,7 @@ for (const [initial, extra, batch] of [
   });
 }
 
-play("clear_and_repopulate: 500, none, 200", async (nodes) => {
+play("clear_and_repopulate: readers converge after a clear and 200 new items", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 500, 100);
   await writer.execute({ clear: true });
@@ -272,7 +272,7 @@ play("large_values: a hundred of 10 KB, ten at a time", async (nodes) => {
   await converge(nodes, [writer, reader, late], 30_000, 100);
 });
 
-play("recreate_reader: it leaves at 100 items, and comes back on the same node to 200", async (nodes) => {
+play("recreate_reader: a reader that closes and reopens on the same node catches up", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 100, 10);
   await converge(nodes, [writer, reader], 5_000, 100);

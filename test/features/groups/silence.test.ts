@@ -107,7 +107,7 @@ scenario("a call's default timeout runs if everything has answered", async (node
   await nodes.within(11_500, rejects(a.execute({ add: 1 }), { code: "group-offline" }));
 });
 
-scenario("a lookup that fails is silence, although an earlier one succeeded", async (nodes) => {
+scenario("a failed bootstrap lookup delays formation, even if an earlier one succeeded", async (nodes) => {
   let isDown = false;
   const bootstrap = (): Promise<string[]> =>
     isDown ? Promise.reject(new Error("down")) : Promise.resolve([addressOf(1)]);

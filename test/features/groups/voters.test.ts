@@ -30,24 +30,21 @@ scenario(
   },
 );
 
-scenario(
-  "a member that learned from others that the group is live keeps it too: no store with commands is ever quarantined",
-  async (nodes) => {
-    const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
-    await ada.execute({ add: 7 });
-    const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
-    await nodes.within(
-      10_000,
-      nodes.until(() => [ada, bob, cyd].every((group) => votersOf(group) === 3)),
-    );
-    nodes.kill("ada");
-    await nodes.within(5_000, bob.when.online());
-    // This is far longer than a provisional store is kept without progress.
-    await nodes.sleep(30_000);
-    deepEqual(await bob.query("value"), { position: 1, result: 7 });
-    deepEqual(await cyd.query("value"), { position: 1, result: 7 });
-  },
-);
+scenario("members that joined a serving group keep their stores after its initial member dies", async (nodes) => {
+  const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
+  await ada.execute({ add: 7 });
+  const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
+  await nodes.within(
+    10_000,
+    nodes.until(() => [ada, bob, cyd].every((group) => votersOf(group) === 3)),
+  );
+  nodes.kill("ada");
+  await nodes.within(5_000, bob.when.online());
+  // This is far longer than a provisional store is kept without progress.
+  await nodes.sleep(30_000);
+  deepEqual(await bob.query("value"), { position: 1, result: 7 });
+  deepEqual(await cyd.query("value"), { position: 1, result: 7 });
+});
 
 scenario("a third member becomes a voter, but a fourth stays a learner until a fifth joins", async (nodes) => {
   const pair = await nodes.online(["ada", "bob"], { expect: 2 });

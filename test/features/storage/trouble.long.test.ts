@@ -215,7 +215,7 @@ test("failed snapshots do not pile up on a disk that is too full even to delete 
   equal(snapshots(), 1);
 });
 
-test("a start on a full disk finds the store, and votes", async () => {
+test("a store opens on a full disk, and can still save its term", async () => {
   const files = simFiles(1);
   await storeWithEntries(files, 20);
   files.kill();

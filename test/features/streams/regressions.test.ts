@@ -100,7 +100,7 @@ describe("a wait for peers", () => {
       await rejects(producer.when.subscribed({ tagz: "a" } as never), isBad);
     }, SEEDS));
 
-  it("of `ready` does not count those that were closed meanwhile", () =>
+  it("in `when.ready` ignores a producer that closes meanwhile", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const producer = network.streams.produce(Words);

@@ -105,7 +105,7 @@ describe("definitions", () => {
       throws(() => node.network.streams.produce(others), /a different definition \(schema, matches\)/);
     }, SEEDS));
 
-  it("a consumer of several handles matches the rules of all, though their functions say the same", () =>
+  it("a consumer must satisfy the rules of all handles of a producer, even if their functions have the same source", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const [eva, uma] = [await sim.node("eva"), await sim.node("uma")];

@@ -66,7 +66,7 @@ describe("a copy of plain data", () => {
     deepEqual([...copy.set], [3, 1, 2]);
   });
 
-  test("holds an object twice where the original does, however many there are", () => {
+  test("keeps shared references, however many objects there are", () => {
     const first = { id: 1 };
     const orders = [first, ...Array.from({ length: 50 }, (_, id) => ({ id }))];
     const copy = copyOf({ orders, first, last: orders[50] });
@@ -123,7 +123,7 @@ describe("a copy of plain data", () => {
     deepEqual([foreign.list.length, foreign.list[0]?.a, foreign.map.size, foreign.at.getTime()], [1, 1, 1, 5]);
   });
 
-  test("keeps the fields of a match beside its items", () => {
+  test("keeps the extra fields of a RegExp match", () => {
     equal(copyOf("a-b".match(/(?<first>\w)/))?.groups?.["first"], "a");
   });
 
