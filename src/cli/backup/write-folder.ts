@@ -8,6 +8,7 @@ import { realFileSystem } from "../../storage/file/index.ts";
 import { writeAll, writeWholeFile } from "../atomic-file.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { listContent } from "../destination/placeholders.ts";
 import type { Output } from "../output.ts";
 import { withProgress } from "../progress.ts";
 import { withGroupFailures } from "./group-failure.ts";
@@ -95,7 +96,7 @@ export async function listGroups(source: BackupSource, except: readonly string[]
 /** @returns true if it has created the folder */
 async function claim(folder: string): Promise<boolean> {
   const created = await files.mkdir(folder, { recursive: true, mode: 0o700 });
-  if ((await files.readdir(folder)).length > 0)
+  if (listContent(folder).length > 0)
     throw wrongUsage("the folder is not empty: choose a new one, or pass `--keep N` to store several backups in it");
   await files.writeFile(join(folder, CLAIM_FILE), "", { flag: "wx" });
   return created !== undefined;

@@ -36,6 +36,7 @@ export async function backUpSeries(
   const intervalMs = every === undefined ? undefined : intervalMsOf(every);
   const keepDays = days === undefined ? DEFAULT_KEEP_DAYS : countOf("keep-days", days);
   const destination = openDestination(path, settings.variables, signal);
+  const place = isBucket(path) ? destination.label : `the folder ${resolve(path)}`;
   let mayCreateFolder = !isBucket(path);
   const writer = new SeriesWriter({ destination, except, keepDays, intervalMs, output, nowMs: Date.now });
   let missing: readonly string[] = [];
@@ -51,7 +52,7 @@ export async function backUpSeries(
       if (isLast) await checkJoined(source, missing);
       const { point, groups, hasConflict } = await writer.addPoint(source);
       missing = point?.missing ?? missing;
-      if (point !== undefined) printPoint(call, point);
+      if (point !== undefined) printPoint(call, point, place);
       const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
       await reportStored(call, source, stored, hasConflict);
     });
@@ -79,9 +80,13 @@ function intervalMsOf(text: string): number {
   throw wrongUsage("`--every` must be a duration from `1s` to `24h`, such as `30s`, `1m` or `2h`");
 }
 
-function printPoint({ output }: Call, { id, base, backup, completedAt, pages, missing }: SeriesPoint): void {
+function printPoint(
+  { output }: Call,
+  { id, base, backup, completedAt, pages, missing }: SeriesPoint,
+  place: string,
+): void {
   const isFull = base === null;
   const storedBytes = pages.reduce((sum, one) => sum + (one?.bytes ?? 0), 0);
   const text = `stored ${isFull ? "a full backup" : "an increment"} of ${backup.network} from ${backup.createdAt} (${beforeOption(id)}), ${storedBytes} bytes`;
-  output.print({ point: id, isFull, storedBytes, completedAt, missing, ...backup }, text);
+  output.print({ point: id, isFull, storedBytes, completedAt, missing, ...backup }, `${text}, in ${place}`);
 }

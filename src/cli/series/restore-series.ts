@@ -5,8 +5,10 @@ import { writeWholeFile } from "../atomic-file.ts";
 import { encodeManifest, MANIFEST_FILE } from "../backup/manifest.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
+import { checkDestination } from "../destination/check-destination.ts";
 import { openDestination } from "../destination/open-destination.ts";
-import { inFolders, namesIn } from "../restore/data-dir.ts";
+import { isPlaceholder, listContent } from "../destination/placeholders.ts";
+import { inFolders } from "../restore/data-dir.ts";
 import { findReasonToSkip, isOwnRestoreUnfinished, reportSkipped } from "../restore/if-empty.ts";
 import { describeBackup, restoreAll } from "../restore/restore-all.ts";
 import type { RebuiltBackup } from "../restore/verify-all.ts";
@@ -40,6 +42,7 @@ export async function restoreFrom(
   };
   const reason = ifEmpty ? await findReasonToSkip(settings) : undefined;
   if (reason !== undefined) return skip(reason);
+  await checkDestination(call, source);
   if (!isSeries(source, ifEmpty)) {
     if ((before ?? into) === undefined) return restoreAll(call, source, yes, ifEmpty);
     throw wrongUsage(
@@ -47,7 +50,8 @@ export async function restoreFrom(
     );
   }
   const series = await SeriesReader.open(openDestination(source, settings.variables, signal));
-  if (ifEmpty && series.files.size === 0 && !isOwnRestoreUnfinished(settings.requireDataDir())) {
+  const isEmpty = [...series.files].every(([name, bytes]) => isPlaceholder(name, bytes));
+  if (ifEmpty && isEmpty && !isOwnRestoreUnfinished(settings.requireDataDir())) {
     output.note(`mosaik: ${series.destination.label} has no backup, so the service starts empty`);
     return skip("there is no backup");
   }
@@ -70,15 +74,14 @@ export async function restoreFrom(
 function isSeries(source: string, mayBeEmpty: boolean): boolean {
   if (isUrl(source)) return true;
   if (!existsSync(source) || !statSync(source).isDirectory()) return false;
-  const names = namesIn(source).filter((name) => name !== "lost+found");
+  const names = listContent(source);
   return names.length === 0 ? mayBeEmpty : names.some((name) => pointIdOf(name) !== undefined);
 }
 
 /** Writes a plain backup, or nothing. */
 async function restoreInto({ output }: Call, backup: RebuiltBackup, folder: string): Promise<number> {
   const { manifest } = backup;
-  if (namesIn(folder).some((name) => name !== "lost+found"))
-    throw wrongUsage("the folder of `--into` is not empty: choose a new one");
+  if (listContent(folder).length > 0) throw wrongUsage("the folder of `--into` is not empty: choose a new one");
   await inFolders([folder], async () => {
     try {
       await backup.writeFiles(folder);

@@ -1,6 +1,6 @@
 // The backup and restore commands of the shipped files, run as a user without root. Neither Docker nor systemd takes part.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import type { ChildProcess } from "node:child_process";
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { chmodSync, cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -162,6 +162,17 @@ it("systemd: one process survives the loss of its disk", async () => {
     await ofUnit(host, "ExecStart", "orders-continuous-backup.service"),
     await ofUnit(host, "ExecStartPre", ...ONE_PROCESS),
   );
+});
+
+it("Kubernetes: the restore script starts as many pods as MOSAIK_EXPECT", () => {
+  const mocks = `mosaik() { :; }; tar() { :; }; sed() { :; }
+    kubectl() { case "$*" in get*MOSAIK_EXPECT*) echo "$EXPECT";; scale*) echo "$3";; esac; }`;
+  for (const EXPECT of ["1", "3"]) {
+    const printed = execFileSync("sh", ["-c", `${mocks}\n${blockOf("backup.md", "mount_volume")}`], {
+      env: { EXPECT },
+    });
+    equal(String(printed), `--replicas=0\n--replicas=${EXPECT}\n`);
+  }
 });
 
 it("the CronJob waits for a busy node", async () => {
