@@ -176,9 +176,12 @@ tests:
     interval: 1m
     input_series:
       - { series: 'mosaik_group_online{network="shop",group="orders",instance="a"}', values: "1x20" }
-      - { series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}', values: "0+60x9 600x10" }
-      - { series: 'mosaik_group_backup_conflict_timestamp_seconds{network="shop",group="orders",instance="a"}', values: "_x5 300+60x4 600x10" }
-      - { series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="b"}', values: "0x14 900+60x5" }
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}'
+        values: "0+60x9 600x10"
+      - series: 'mosaik_group_backup_conflict_timestamp_seconds{network="shop",group="orders",instance="a"}'
+        values: "_x5 300+60x4 600x10"
+      - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="b"}'
+        values: "0x14 900+60x5"
     alert_rule_test:
       - { eval_time: 4m, alertname: MosaikBackupConflict, exp_alerts: [] }
       - eval_time: 12m
