@@ -6,7 +6,7 @@ import { CliFailure } from "../cli-failure.ts";
 export const CREDENTIALS_PROGRAM = "MOSAIK_S3_CREDENTIALS_PROGRAM";
 const RENEW_BEFORE_MS = 5 * 60_000;
 
-export interface Credentials {
+export interface BucketCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
@@ -14,12 +14,12 @@ export interface Credentials {
 
 export interface CredentialSource {
   /** @throws `CliFailure`, or the signal's reason */
-  get(signal: AbortSignal): Promise<Credentials>;
+  get(signal: AbortSignal): Promise<BucketCredentials>;
   /** Called if the store has rejected a request, because credentials can be revoked before they expire. */
   invalidate?(): void;
 }
 
-type ExpiringCredentials = Credentials & { readonly expiresMs: number };
+type ExpiringCredentials = BucketCredentials & { readonly expiresMs: number };
 
 export class ProgramCredentials implements CredentialSource {
   readonly #commandLine: readonly string[];
@@ -27,14 +27,14 @@ export class ProgramCredentials implements CredentialSource {
   #current: ExpiringCredentials | undefined;
   #renewAtMs = 0;
   /** Concurrent requests share one run. */
-  #renewal: Promise<Credentials> | undefined;
+  #renewal: Promise<BucketCredentials> | undefined;
 
   constructor(commandLine: readonly string[], nowMs: () => number = Date.now) {
     this.#commandLine = commandLine;
     this.#nowMs = nowMs;
   }
 
-  async get(signal: AbortSignal): Promise<Credentials> {
+  async get(signal: AbortSignal): Promise<BucketCredentials> {
     if (this.#current !== undefined && this.#nowMs() < this.#renewAtMs) return this.#current;
     this.#renewal ??= this.#renew(signal).finally(() => {
       this.#renewal = undefined;
@@ -47,7 +47,7 @@ export class ProgramCredentials implements CredentialSource {
   }
 
   /** If the program fails, the previous credentials stay in use until they expire. */
-  async #renew(signal: AbortSignal): Promise<Credentials> {
+  async #renew(signal: AbortSignal): Promise<BucketCredentials> {
     try {
       const text = await runProgram(this.#commandLine, "run it manually to see why", signal);
       this.#current = parseCredentials(text, this.#nowMs());

@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
-import { CREDENTIALS_PROGRAM, type Credentials } from "./bucket-credentials.ts";
+import { type BucketCredentials, CREDENTIALS_PROGRAM } from "./bucket-credentials.ts";
 import type { BucketSettings, VariableNames } from "./bucket-settings.ts";
 import { textOf } from "./bucket-xml.ts";
 import { printable } from "./destination.ts";
@@ -84,7 +84,7 @@ export async function sendToBucket(
 
 async function exchange(
   settings: BucketSettings,
-  credentials: Credentials,
+  credentials: BucketCredentials,
   request: BucketRequest,
   limits: BucketLimits,
   signal: AbortSignal,
@@ -126,7 +126,7 @@ function urlOf({ url }: BucketSettings, { key, query = {} }: BucketRequest): str
 async function signHeaders(
   url: string,
   region: string,
-  credentials: Credentials,
+  credentials: BucketCredentials,
   { method, headers: extra, body }: BucketRequest,
 ): Promise<Record<string, string>> {
   const { AwsV4Signer } = await import("aws4fetch");
@@ -182,7 +182,7 @@ function describe({ status, errorCode = "", body }: BucketReply, names: Variable
 }
 
 /** A store's error message may quote the request. */
-function redact(text: string, credentials: Credentials): string {
+function redact(text: string, credentials: BucketCredentials): string {
   const secrets = [credentials.secretAccessKey, credentials.sessionToken].flatMap((secret) =>
     secret === undefined ? [] : [secret, encodeURIComponent(secret)],
   );
