@@ -20,6 +20,7 @@ export class LastRowid {
   mayBeStored = false;
   readonly #box: Sandbox;
   readonly #db: number;
+  #isStrict = false;
 
   constructor(box: Sandbox, db: number) {
     this.#box = box;
@@ -38,6 +39,11 @@ export class LastRowid {
     return Number.isSafeInteger(Number(rowid)) ? Number(rowid) : rowid;
   }
 
+  /** Whether the last insert had the id 0. Only a strict command can distinguish that from no insert. */
+  get isZero(): boolean {
+    return this.#isStrict && this.#box.c.sqlite3_last_insert_rowid(this.#db) === 0n;
+  }
+
   /** Hides the inserts of `run`. */
   keepDuring(run: () => void): void {
     const rowid: bigint = this.#box.c.sqlite3_last_insert_rowid(this.#db);
@@ -50,6 +56,7 @@ export class LastRowid {
 
   /** @param isStrict - reject a write that uses the value before there is one */
   reset(isStrict: boolean): void {
+    this.#isStrict = isStrict;
     this.#box.c.sqlite3_set_last_insert_rowid(this.#db, isStrict ? NONE : 0n);
   }
 }

@@ -11,6 +11,8 @@ export interface Table {
   readonly isRead: boolean;
   /** What `last_insert_rowid()` returned afterwards, unless that was 0. No digest covers it. */
   readonly lastRowid?: Rowid | undefined;
+  /** Set if that was 0 because a row with this id was inserted. */
+  readonly hasInsertedZero?: boolean | undefined;
   /** Only with `types`, and no digest covers these either. */
   readonly declaredTypes?: readonly (string | null)[] | undefined;
   /** Which of the whole numbers are of the type REAL, in ascending order. Values are counted row by row. */
