@@ -1,12 +1,20 @@
 /** The driver for Knex: its dialect for the `sqlite3` package, on `db.connect()`. It takes the library as an argument. */
 import { badOption, kindOf, mosaikError } from "../../env/index.ts";
 import type { Database } from "../types.ts";
-import { checkDriverArguments, requireMethods } from "./driver-support.ts";
+import { checkDriverArguments, DriverHost, requireMethods } from "./driver-support.ts";
 import { registerOrmTransaction } from "./orm-transactions.ts";
 import { Sqlite3Connection } from "./sqlite3-connection.ts";
 
 /** The parts of Knex that the driver uses. */
+interface Config {
+  readonly transactionTimeoutMs?: unknown;
+  readonly wrapIdentifier?: unknown;
+}
 interface Client {
+  readonly config: Config;
+  readonly transacting?: boolean;
+  acquireConnection(): Promise<unknown>;
+  _query(connection: unknown, query: { sql: string }): Promise<unknown>;
   transaction(work: (trx: Transactor) => unknown, ...args: unknown[]): KnexTransaction;
 }
 interface Transactor {
@@ -24,19 +32,23 @@ type KnexInstance<Inferred> =
   Inferred extends Record<"withUserParams", (params: never) => infer Plain> ? Plain : Inferred;
 
 const LIBRARY = { option: "knex", tested: "Knex 3.3" };
+/** A Knex that is created from a copy of `client.config` loads `sqlite3`. That rejects this flag, instead of writing to a database in memory. */
+const CONNECTION = { filename: ":memory:", flags: ["of mosaik (create this instance with `knexOf`)"] };
+const LOCK_ROW = /^insert into (.+) \(`is_locked`\) values \(\?\)$/;
 
 /**
  * Returns a Knex instance for `database`. **Its transactions hold the writer lock**, like those of `db.connect()`, and
  * never run twice. As with SQLite, its pool has one connection by default.
  *
  * @param knex - from `knex`
- * @param options - those of `knex()`. `client` and `connection` are ignored, and `useNullAsDefault` defaults to true
+ * @param options - those of `knex()`. `client` and `connection` are ignored, and `useNullAsDefault` defaults to true.
+ * `transactionTimeoutMs` limits each transaction, including the one that all pending migrations share. Default: 30,000
  * @throws `bad-option`
  */
 export function knexOf<Factory extends KnexFactory>(
   knex: Factory,
   database: Database,
-  options?: KnexConfig<Factory>,
+  options?: KnexConfig<Factory> & { readonly transactionTimeoutMs?: number | undefined },
 ): KnexInstance<ReturnType<Factory>> {
   checkDriverArguments(database, options);
   const client = knexClientOf(knex, database);
@@ -44,9 +56,9 @@ export function knexOf<Factory extends KnexFactory>(
 }
 
 /**
- * Returns the class behind `knexOf`, for a framework that calls `knex({ client })` itself. Its name is `Client_SQLite3`.
+ * Returns the class behind `knexOf`, for code that calls `knex({ client })` itself. Its name is `Client_SQLite3`.
  *
- * @param knex - from the same copy of `knex` that the framework uses
+ * @param knex - from the same copy of `knex` that this code uses
  * @throws `bad-option`
  */
 export function knexClientOf<Factory extends KnexFactory>(
@@ -57,11 +69,22 @@ export function knexClientOf<Factory extends KnexFactory>(
   checkDriverArguments(database);
   // Without a `connection`, Knex loads no native package and starts no pool.
   const { client } = Object(knex({ client: "sqlite3", useNullAsDefault: true } as never)) as { client: Client };
-  requireMethods(LIBRARY, client, ["_driver", "acquireRawConnection", "transaction"]);
+  requireMethods(LIBRARY, client, ["_driver", "_query", "acquireConnection", "acquireRawConnection", "transaction"]);
+  // Knex clones a client without its constructor, so only `config` can hold settings.
+  const hostOf = (config: Config): DriverHost => new DriverHost(database, config.transactionTimeoutMs);
 
   class MosaikClient extends (client.constructor as ClientClass) {
-    constructor(config: object) {
-      super({ useNullAsDefault: true, ...config, connection: { filename: ":memory:" } });
+    constructor({ wrapIdentifier, ...config }: Config) {
+      // This validates the timeout before the pool starts.
+      hostOf(config);
+      super({
+        useNullAsDefault: true,
+        ...config,
+        wrapIdentifier: wrapIdentifier ?? undefined,
+        // Migrations branch on this name.
+        client: "sqlite3",
+        connection: CONNECTION,
+      });
     }
 
     _driver(): object {
@@ -69,15 +92,39 @@ export function knexClientOf<Factory extends KnexFactory>(
     }
 
     async acquireRawConnection(): Promise<Sqlite3Connection> {
-      return new Sqlite3Connection(database.connect());
+      return new Sqlite3Connection(hostOf(this.config).connect());
+    }
+
+    override acquireConnection(): Promise<unknown> {
+      return hostOf(this.config).waitOutside(super.acquireConnection());
+    }
+
+    override _query(connection: unknown, query: { sql: string }): Promise<unknown> {
+      if (!isMigrator(this)) return super._query(connection, query);
+      query.sql = makeIdempotent(query.sql);
+      return hostOf(this.config).runMigrator(() => super._query(connection, query));
     }
 
     override transaction(work: (trx: Transactor) => unknown, ...args: unknown[]): KnexTransaction {
-      return withCheckedCommit(super.transaction((trx) => work(registerForOutbox(trx)), ...args));
+      const begin = (): KnexTransaction => super.transaction((trx) => work(registerForOutbox(trx)), ...args);
+      const host = hostOf(this.config);
+      return withCheckedCommit(isMigrator(this) ? host.runMigrator(begin) : host.runScoped(begin));
     }
   }
-  // Directus recognizes the dialect by this name, which a bundler must not change.
+  // Some libraries recognize the dialect by this name, which a bundler must not change.
   return Object.defineProperty(MosaikClient, "name", { value: "Client_SQLite3" }) as never;
+}
+
+/** Knex's migrator works on a clone of the client, whose `wrapIdentifier` is null except while a migration runs. */
+function isMigrator({ config, transacting }: Client): boolean {
+  return config.wrapIdentifier === null && transacting !== true;
+}
+
+/** The migrator creates its tables and its lock's row without a lock, so processes that start together would each create them. */
+function makeIdempotent(sql: string): string {
+  return sql
+    .replace(/^create table (?=`.*`(migration_time|is_locked)` \w+\)$)/, "create table if not exists ")
+    .replace(LOCK_ROW, "insert into $1 (`is_locked`) select ? where not exists (select 1 from $1)");
 }
 
 function registerForOutbox(trx: Transactor): Transactor {

@@ -1,10 +1,10 @@
 /** The part of the `sqlite3` package's `Database` that Knex and the hooks of its pool use. */
 import { types } from "node:util";
-import { convertBlobs, rejection } from "../calls/results.ts";
-import { controlOf } from "../connection/control-statements.ts";
-import { boundaryOf, deletesRows } from "../text/index.ts";
+import { convertBlobs } from "../calls/results.ts";
+import { boundaryOf } from "../text/index.ts";
 import type { DatabaseConnection, Parameter, Result } from "../types.ts";
-import { hasForeignKeys, sqliteFailureOf } from "./driver-support.ts";
+import { CascadeGuard } from "./cascade-guard.ts";
+import { sqliteFailureOf } from "./driver-support.ts";
 
 type Callback = (this: unknown, error: unknown, value?: unknown) => void;
 
@@ -25,11 +25,11 @@ const ERROR_NUMBERS: Readonly<Record<string, number>> = {
 
 export class Sqlite3Connection {
   readonly connection: DatabaseConnection;
-  /** The open transaction has sent `PRAGMA foreign_keys = OFF`, which SQLite ignores there. */
-  #expectsNoForeignKeys = false;
+  readonly #guard: CascadeGuard;
 
   constructor(connection: DatabaseConnection) {
     this.connection = connection;
+    this.#guard = new CascadeGuard(connection);
   }
 
   all(sql: string, ...args: unknown[]): void {
@@ -69,12 +69,7 @@ export class Sqlite3Connection {
   async #query(sql: string, params: Parameter[]): Promise<Result> {
     const { connection } = this;
     try {
-      if (!connection.isInTransaction) this.#expectsNoForeignKeys = false;
-      if (this.#expectsNoForeignKeys && deletesRows(sql)) throw wouldCascade();
-      const result = await connection.query(sql, params);
-      const control = connection.isInTransaction ? controlOf(sql) : undefined;
-      if (control?.type === "foreign-keys" && control.isOn !== undefined)
-        this.#expectsNoForeignKeys = !control.isOn && (await hasForeignKeys(connection));
+      const result = await this.#guard.query(sql, params);
       for (const row of result.rows) convertBlobs(row);
       return result;
     } catch (cause) {
@@ -83,14 +78,6 @@ export class Sqlite3Connection {
       throw cause;
     }
   }
-}
-
-/** The same migration is harmless with `sqlite3`, where foreign keys are off from the start. */
-function wouldCascade(): Error {
-  const problem = "`PRAGMA foreign_keys = OFF` has no effect inside a transaction, so this statement could cascade";
-  const fix =
-    "export `config = { transaction: false }` from the migration, or pass `enforceForeignCheck: false` to `transaction`";
-  return rejection("sql", `${problem}: ${fix}`, "SQLITE_ERROR");
 }
 
 /** As in `sqlite3`, the error of a call without a callback is unhandled. */

@@ -5,30 +5,38 @@
 import { atEndOfTurn, badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
 import { convertBlobs, objectsOf } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts";
-import { checkDriverArguments, hasForeignKeys, requireMethods, sqliteFailureOf } from "./driver-support.ts";
+import { checkDriverArguments, DriverHost, hasForeignKeys, requireMethods, sqliteFailureOf } from "./driver-support.ts";
 import { queryableOf, registerOrmTransaction } from "./orm-transactions.ts";
+import { lockMigrations, type MigrationRunner, type MigrationSource } from "./typeorm-migrations.ts";
+import { type QueryResult, type UpsertSource, Upserts } from "./typeorm-upserts.ts";
 
 /** The parts of TypeORM that the driver uses. */
-interface Source {
-  readonly driver: {
+interface Source extends MigrationSource, UpsertSource {
+  readonly manager: Manager;
+  readonly driver: UpsertSource["driver"] & {
     /** Exists from `initialize` until `destroy`. */
     readonly databaseConnection?: object;
     createQueryRunner(): Runner;
     normalizeType(column: { type?: unknown }): string;
   };
   createQueryRunner(mode?: string): Runner;
+  createEntityManager(runner?: Runner): Manager;
 }
-interface Runner {
+type Manager = Record<string, (...args: unknown[]) => unknown>;
+interface Runner extends MigrationRunner {
   isReleased: boolean;
-  readonly isTransactionActive: boolean;
   readonly manager: object;
   query(sql: string, params?: unknown, isStructured?: boolean): Promise<unknown>;
-  beforeMigration(): Promise<void>;
-  afterMigration(): Promise<void>;
 }
 type RunnerClass = new (driver: object) => Runner;
 
 const LIBRARY = { option: "DataSource", tested: "TypeORM 0.3.31 and 1.1" };
+const DRIVER_METHODS = ["createQueryRunner", "normalizeType", "createGeneratedMap", "isReturningSqlSupported"];
+/** The methods of a manager that call the application inside a transaction: through a callback, or through subscribers. */
+const TRANSACTIONAL_METHODS = ["transaction", "save", "remove", "softRemove", "recover"];
+/** The options of TypeORM's native SQLite drivers. */
+const IGNORED_OPTIONS =
+  /^(prepareDatabase|readonly|key|flags|fileMustExist|timeout|busyTimeout|busyErrorRetry|verbose|enableWAL|nativeBinding|statementCacheSize)$/;
 /** The `lastInsertRowid` of each statement without columns, by its empty rows, which are all that TypeORM passes on. */
 const ROWIDS = /* @__PURE__ */ new WeakMap<object, number | bigint>();
 
@@ -37,18 +45,23 @@ const ROWIDS = /* @__PURE__ */ new WeakMap<object, number | bigint>();
  * connection. **Its transactions hold the writer lock**, like those of `db.connect()`, and never run twice.
  *
  * @param DataSource - from `typeorm`
- * @param options - those of `new DataSource`. `type`, `database` and `driver` are ignored
+ * @param options - those of `new DataSource`. `type`, `database` and `driver` are ignored.
+ * `transactionTimeoutMs` limits each transaction, including the one that all pending migrations share. Default: 30,000
  * @throws `bad-option`
  */
 export function typeormOf<Class extends new (options: never) => object>(
   DataSource: Class,
   database: Database,
-  options?: Partial<ConstructorParameters<Class>[0]>,
+  options?: Partial<ConstructorParameters<Class>[0]> & { readonly transactionTimeoutMs?: number | undefined },
 ): Class extends new (options: never) => infer Instance ? Instance : never {
   if (typeof DataSource !== "function")
     throw badOption("DataSource", `must be the class \`DataSource\` of "typeorm", got ${kindOf(DataSource)}`);
   checkDriverArguments(database, options);
-  requireMethods(LIBRARY, DataSource.prototype, ["createQueryRunner"]);
+  requireMethods(LIBRARY, DataSource.prototype, ["createQueryRunner", "createEntityManager", "runMigrations"]);
+  const host = new DriverHost(database, options?.transactionTimeoutMs);
+  for (const [name, value] of Object.entries(options ?? {}))
+    if (value && IGNORED_OPTIONS.test(name))
+      host.warn(`\`typeormOf\` ignores the option \`${name}\`, because it uses no native SQLite driver: remove it`);
   const inTransaction = new Set<DatabaseConnection>();
   const closeAsync = async (): Promise<void> => {
     await Promise.all([...inTransaction].map((connection) => connection.close()));
@@ -58,10 +71,10 @@ export function typeormOf<Class extends new (options: never) => object>(
   const expo = { openDatabaseAsync: async () => ({ runAsync: async () => {}, closeAsync }) };
   const source = new DataSource({ ...options, type: "expo", database: "mosaik", driver: expo } as never) as Source;
   const { driver, createQueryRunner } = source;
-  requireMethods(LIBRARY, driver, ["createQueryRunner", "normalizeType"]);
+  requireMethods(LIBRARY, driver, DRIVER_METHODS);
   const shared = driver.createQueryRunner();
   requireMethods(LIBRARY, shared, ["connect", "query", "release", "beforeMigration", "afterMigration"]);
-  const OwnRunner = runnerClassOf(shared.constructor as RunnerClass, driver, database, inTransaction);
+  const OwnRunner = runnerClassOf(shared.constructor as RunnerClass, source, host, inTransaction);
   // TypeORM shares one runner for SQLite, on which concurrent transactions would mix.
   driver.createQueryRunner = () => new OwnRunner(driver);
   source.createQueryRunner = (mode) => {
@@ -71,18 +84,33 @@ export function typeormOf<Class extends new (options: never) => object>(
   };
   const { normalizeType } = driver;
   driver.normalizeType = (column) => (column.type === Buffer ? "blob" : normalizeType.call(driver, column));
+  const { createEntityManager } = source;
+  source.createEntityManager = (runner) => addScopes(createEntityManager.call(source, runner), host);
+  addScopes(source.manager, host);
+  lockMigrations(source, host);
   return source as never;
+}
+
+function addScopes(manager: Manager, host: DriverHost): Manager {
+  const prototype: Manager = Object.getPrototypeOf(manager);
+  for (const name of TRANSACTIONAL_METHODS)
+    manager[name] = function (...args) {
+      return host.runScoped(() => prototype[name]?.apply(this, args));
+    };
+  return manager;
 }
 
 /** @param inTransaction - the connections that `destroy` has to roll back */
 function runnerClassOf(
   Base: RunnerClass,
-  driver: Source["driver"],
-  database: Database,
+  source: Source,
+  host: DriverHost,
   inTransaction: Set<DatabaseConnection>,
 ): RunnerClass {
+  const { driver } = source;
+  const upserts = new Upserts(source);
   return class extends Base {
-    readonly #connection = database.connect();
+    readonly #connection = host.connect();
     readonly #execute = executorOf(this.#connection);
     /** TypeORM leaves foreign keys off if a migration fails, and an error from `release` would hide that failure. */
     #isMigrating = false;
@@ -107,10 +135,13 @@ function runnerClassOf(
     }
 
     override async query(sql: string, params?: unknown, isStructured = false): Promise<unknown> {
-      const result = (await super.query(sql, params, true)) as { raw: unknown; records: object };
-      // For Expo, TypeORM goes by a statement's first words, and so drops the rows of an `INSERT` with `RETURNING`.
-      result.raw = ROWIDS.get(result.records) ?? result.records;
-      return isStructured ? result : result.raw;
+      const send = async (text: string): Promise<QueryResult> => {
+        const result = (await super.query(text, params, true)) as QueryResult;
+        // For Expo, TypeORM goes by a statement's first words, and so drops the rows of an `INSERT` with `RETURNING`.
+        result.raw = ROWIDS.get(result.records) ?? result.records;
+        return result;
+      };
+      return isStructured ? await upserts.run(sql, send) : (await send(sql)).raw;
     }
 
     override beforeMigration(): Promise<void> {
@@ -123,7 +154,7 @@ function runnerClassOf(
       this.#isMigrating = false;
     }
 
-    async release(): Promise<void> {
+    override async release(): Promise<void> {
       if (this.isReleased) return;
       // An entity's lazy relations use the runner that loaded it, unless that is marked as released.
       this.isReleased = true;

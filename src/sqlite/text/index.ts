@@ -9,7 +9,6 @@ const TOKEN = new RegExp(
 const TRIGGER = /^(explain (query plan )?)?create (temp |temporary )?trigger\b/;
 const BEGIN = /^begin( deferred| immediate| exclusive)?( transaction)?( readonly)?$/;
 const END = /^(commit|end|rollback)( transaction)?$/;
-const DELETION = /^(delete from|replace into|(insert|update) or replace)\b/;
 /** One more than the longest `BEGIN` has. */
 const BOUNDARY_WORDS = 5;
 
@@ -40,17 +39,6 @@ export function boundaryOf(sql: string): Boundary | undefined {
   const text = firstWordsOf(sql, BOUNDARY_WORDS).join(" ");
   if (BEGIN.test(text)) return { type: "begin", isReadOnly: text.endsWith("readonly") };
   return END.test(text) ? { type: text.startsWith("rollback") ? "rollback" : "commit" } : undefined;
-}
-
-/**
- * Recognizes `DELETE`, and `REPLACE` or `OR REPLACE`, which delete conflicting rows. It reads only the statement, so it misses
- * deletions that come from the schema, through a trigger or `ON CONFLICT REPLACE`.
- */
-export function deletesRows(sql: string): boolean {
-  const start = firstWordsOf(sql, 3);
-  if (start[0] !== "with") return DELETION.test(start.join(" "));
-  const words = firstWordsOf(sql, Infinity);
-  return words.some((word, at) => word === ")" && DELETION.test(words.slice(at + 1, at + 4).join(" ")));
 }
 
 /** @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments */

@@ -155,7 +155,10 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
   },
   // All calls inside a transaction's callback belong to it, and those inside a cache's computation to that one.
-  { path: /^src\/sqlite\/(calls\/transaction|connection\/open-transactions)\.ts$/, names: names("node:async_hooks") },
+  {
+    path: /^src\/sqlite\/(calls\/(transaction|orm-scopes)|connection\/open-transactions)\.ts$/,
+    names: names("node:async_hooks"),
+  },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.

@@ -22,13 +22,17 @@ export function projectOf(t: TestContext, name: string, modules: string): string
 }
 
 /** Starts an empty database behind a gateway. */
-export async function serve(t: TestContext): Promise<{ url: string; db: Database; network: Network }> {
-  const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
+export async function serve(
+  t: TestContext,
+): Promise<{ url: string; db: Database; network: Network; warnings: string[] }> {
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (_fields: object, text: string) => warnings.push(text) };
+  const network = await Network.create("shop", { listen: "127.0.0.1:0", logger });
   t.after(() => network.close());
   const db = openDatabase(network, "orders", { expect: 1 });
   await db.when.online();
   const server = createServer(gateway({ databases: { orders: libsqlOf(db) }, sqlToken: TOKEN }));
   t.after(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/`, db, network };
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/orders/`, db, network, warnings };
 }

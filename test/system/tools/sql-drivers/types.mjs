@@ -4,7 +4,7 @@ import { DataSource } from "typeorm";
 import { knexClientOf, knexOf, typeormOf } from "./mosaik.js";
 
 const db = {};
-const orm = knexOf(knex, db, { pool: { max: 10 } });
+const orm = knexOf(knex, db, { pool: { max: 10 }, transactionTimeoutMs: 60_000 });
 await knexOf(knex, db)("orders").insert({ item: "tea" });
 (await orm("orders").where({ id: 1 })).map((row) => row.item);
 new (knexClientOf(knex, db))({}).queryBuilder();
@@ -14,7 +14,7 @@ orm.transact();
 // @ts-expect-error: not an option
 knexOf(knex, db, { pol: {} });
 
-await typeormOf(DataSource, db, { entities: [], synchronize: true }).initialize();
+await typeormOf(DataSource, db, { entities: [], synchronize: true, transactionTimeoutMs: 60_000 }).initialize();
 // NestJS passes complete options to its factory.
 typeormOf(DataSource, db, new DataSource({ type: "postgres" }).options);
 // @ts-expect-error: not a method
