@@ -28,7 +28,7 @@ export interface UpsertSource {
     prepareHydratedValue(value: unknown, column: Column): unknown;
   };
 }
-export interface QueryResult {
+export interface RunnerResult {
   raw: unknown;
   records: Row[];
 }
@@ -60,7 +60,7 @@ export class Upserts {
   }
 
   /** Runs a statement of a query builder. */
-  async run(sql: string, send: (sql: string) => Promise<QueryResult>): Promise<QueryResult> {
+  async run(sql: string, send: (sql: string) => Promise<RunnerResult>): Promise<RunnerResult> {
     const columns = this.#returnedColumnsOf(sql);
     const id = columns.find(({ generationStrategy }) => generationStrategy === "increment");
     if (id === undefined) return this.#watchRaw(await send(sql), undefined);
@@ -70,7 +70,7 @@ export class Upserts {
     return this.#watchRaw(Object.assign(result, { raw: rows.at(-1)?.[id.databaseName] ?? 0, records: [] }), rows);
   }
 
-  #watchRaw(result: QueryResult, rows: readonly Row[] | undefined): QueryResult {
+  #watchRaw(result: RunnerResult, rows: readonly Row[] | undefined): RunnerResult {
     let { raw } = result;
     return Object.defineProperty(result, "raw", {
       get: () => {

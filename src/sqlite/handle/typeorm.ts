@@ -8,7 +8,7 @@ import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts
 import { checkDriverArguments, DriverHost, hasForeignKeys, requireMethods, sqliteFailureOf } from "./driver-support.ts";
 import { queryableOf, registerOrmTransaction } from "./orm-transactions.ts";
 import { lockMigrations, type MigrationRunner, type MigrationSource } from "./typeorm-migrations.ts";
-import { type QueryResult, type UpsertSource, Upserts } from "./typeorm-upserts.ts";
+import { type RunnerResult, type UpsertSource, Upserts } from "./typeorm-upserts.ts";
 
 /** The parts of TypeORM that the driver uses. */
 interface Source extends MigrationSource, UpsertSource {
@@ -135,8 +135,8 @@ function runnerClassOf(
     }
 
     override async query(sql: string, params?: unknown, isStructured = false): Promise<unknown> {
-      const send = async (text: string): Promise<QueryResult> => {
-        const result = (await super.query(text, params, true)) as QueryResult;
+      const send = async (text: string): Promise<RunnerResult> => {
+        const result = (await super.query(text, params, true)) as RunnerResult;
         // For Expo, TypeORM goes by a statement's first words, and so drops the rows of an `INSERT` with `RETURNING`.
         result.raw = ROWIDS.get(result.records) ?? result.records;
         return result;
