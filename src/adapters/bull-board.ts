@@ -1,5 +1,5 @@
 import type { JobState, Queue } from "../collections/index.ts";
-import { badOption, checkFields, kindOf, LIMITS, MosaikError, type Options, wrongCall } from "../env/index.ts";
+import { badOption, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
 import {
   BoardJob,
   type BoardQueue,
@@ -30,12 +30,12 @@ import { readIfReady } from "./store-options.ts";
  *   Use `mosaik jobs` to find, retry or delete it.
  * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It shows no logs or flows.
  */
-export type BullBoardOptions<V> = Options<{
+export type BullBoardOptions<Value> = {
   /** Hides the buttons, and rejects the requests that would change the queue. */
-  readOnly: boolean;
+  readonly readOnly?: boolean | undefined;
   /** Returns the title of a job, such as its name. Default: the name of the queue. */
-  nameOf: (value: V) => string;
-}>;
+  readonly nameOf?: ((value: Value) => string) | undefined;
+};
 
 /** How many jobs "Retry all" and "Promote all" have in flight. */
 const BATCH_JOBS = 100;
@@ -53,11 +53,11 @@ const NOT_READY = "This node has no copy of the queue yet, so its jobs are missi
  * @param Base - `BaseAdapter` of `@bull-board/api`
  * @throws `bad-option`
  */
-export function bullBoardAdapter<Adapter extends object, V>(
+export function bullBoardAdapter<Adapter extends object, Value>(
   Base: { readonly prototype: Adapter },
   // biome-ignore lint/suspicious/noExplicitAny: these types are invariant, and the board accepts every queue
-  queue: Queue<V, any, any, any>,
-  options: BullBoardOptions<V> = {},
+  queue: Queue<Value, any, any, any>,
+  options: BullBoardOptions<Value> = {},
 ): Adapter {
   if (typeof (Base?.prototype as { format?: unknown } | undefined)?.format !== "function")
     throw badOption("Base", `must be the class \`BaseAdapter\` of @bull-board/api, got ${kindOf(Base)}`);

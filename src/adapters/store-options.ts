@@ -1,18 +1,18 @@
 import type { CollectionGroup } from "../collections/index.ts";
-import { badOption, checkFields, MosaikError, type Options } from "../env/index.ts";
+import { badOption, checkFields, MosaikError } from "../env/index.ts";
 
 /** Options shared by the session, rate limit and Keyv stores. */
-export type StoreOptions = Options<{
+export type StoreOptions = {
   /** The name of the collection that the store uses. Stores with the same name share their entries. */
-  name: string;
+  readonly name?: string | undefined;
   /** How long a call waits for a quorum, in milliseconds. Default: the group's timeout, 10,000. */
-  timeoutMs: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * `strong`: a read sees every earlier write from any node, and fails without a quorum. `weak`: a read returns this
    * node's local copy immediately, even without a quorum.
    */
-  consistency: "strong" | "weak";
-}>;
+  readonly consistency?: "strong" | "weak" | undefined;
+};
 
 const FIELDS = ["name", "timeoutMs", "consistency"];
 

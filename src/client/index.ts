@@ -29,8 +29,12 @@ export type {
 } from "./types.ts";
 
 /**
- * Returns a client without making a request. With several URLs, it starts at a random one and moves on when that fails.
- * It has no timer while it holds no lock, worker or watch, so a script or a serverless function need not close it.
+ * Creates a client of a gateway, for a process that holds no replica. It makes no request yet. With several URLs, it starts at a random one and
+ * moves on when that fails. A script or a serverless function need not close it, unless it holds a lock, worker or watch.
+ *
+ * @example
+ * const shop = connect("http://127.0.0.1:8080", { token: process.env.MOSAIK_HTTP_TOKEN ?? "" });
+ * const left = await shop.collection(defineMap<string, number>("stock")).get("tea");
  *
  * @throws `bad-option`
  */

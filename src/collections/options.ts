@@ -5,7 +5,7 @@ import type { Lease } from "./lease.ts";
 import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 
 /** The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in `WriteOptions` failed. */
-export type Written<R = boolean> = Promise<Positioned<R>>;
+export type Written<Result = boolean> = Promise<Positioned<Result>>;
 
 /**
  * Conditions for a write. If one fails, the result is `false` and nothing changes.
@@ -53,27 +53,27 @@ export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
  * - `size` scans the whole collection if an entry has expired since the last call.
  * - Whether a write treats an entry as expired depends on when the write was sent, not on when it is applied.
  */
-export type Lifetime = Options<{
+export type Lifetime = {
   /** The entry's time to live. It counts on the group's clock, which pauses while the group is down, so the entry never expires early. */
-  ttlMs: number;
+  readonly ttlMs?: number | undefined;
   /**
    * Keeps the entry while this process runs, like a key with a lease in etcd. The process renews it automatically, and it expires this long after the
    * group last had contact with the process. Like `ttlMs`, it does not count down while the group is down.
    */
-  leaseMs: number;
+  readonly leaseMs?: number | undefined;
   /**
    * When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. Unlike with `ttlMs`, neither an outage nor the restore of a
    * backup extends the entry's life.
    */
-  expiresAt: number | Date;
-}>;
+  readonly expiresAt?: number | Date | undefined;
+};
 /** Options for the keys of a collection. */
-export type KeyOptions<K> = Options<{
+export type KeyOptions<Key> = {
   /** A schema that validates keys and determines their type. */
-  keys: Schema<K>;
-}>;
+  readonly keys?: Schema<Key> | undefined;
+};
 /** Options for the values of a collection. */
-export type ValueOptions<V, In> = Options<{
+export type ValueOptions<Value, In> = {
   /**
    * Determines the type of the values and validates writes. It does not validate values that are already stored.
    *
@@ -86,22 +86,22 @@ export type ValueOptions<V, In> = Options<{
    * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to the schema and checks whether
    *   it returns a different value.
    */
-  schema: Schema<V, In>;
+  readonly schema?: Schema<Value, In> | undefined;
   /** Converts values to bytes and back, which class instances need. Default: MessagePack for plain data. */
-  codec: Codec<V>;
-}>;
+  readonly codec?: Codec<Value> | undefined;
+};
 /** Selects some keys of a map or a set. */
-export type PrefixOption = Options<{
+export type PrefixOption = {
   /** Selects the string keys that start with it. */
-  prefix: string;
-}>;
+  readonly prefix?: string | undefined;
+};
 /** The options of `watch`. */
-export type WatchOptions<K> = Wait &
+export type WatchOptions<Key> = Wait &
   Options<{
     /** Yields the existing entries first. */
     initial: boolean;
     /** Filters the changes by key. */
-    where: (key: K) => boolean;
+    where: (key: Key) => boolean;
   }>;
 
 /** A shorter lease could expire during a leader failover. */

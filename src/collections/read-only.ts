@@ -2,8 +2,12 @@ import { wrongCall } from "../env/index.ts";
 import type { Written } from "./options.ts";
 
 /** The read-only part of a collection's interface. For locks, that is only `holders`. */
-export type ReadsOf<C> = {
-  readonly [M in keyof C as M extends OtherWrite ? never : C[M] extends Write ? never : M]: C[M];
+export type ReadsOf<Collection> = {
+  readonly [M in keyof Collection as M extends OtherWrite
+    ? never
+    : Collection[M] extends Write
+      ? never
+      : M]: Collection[M];
 };
 
 // biome-ignore lint/suspicious/noExplicitAny: matches methods of any parameters

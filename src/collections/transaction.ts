@@ -26,8 +26,8 @@ import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, Precondition } from "./state/index.ts";
 
 /** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
-export type WritesOf<C> = {
-  readonly [M in keyof C as M extends
+export type WritesOf<Collection> = {
+  readonly [M in keyof Collection as M extends
     | "update"
     | "pop"
     | "shift"
@@ -37,10 +37,10 @@ export type WritesOf<C> = {
     | `${"set" | "add" | "push"}Many`
     ? never
     : // biome-ignore lint/suspicious/noExplicitAny: matches methods of any parameters
-      C[M] extends (...input: any) => Written<any>
+      Collection[M] extends (...input: any) => Written<any>
       ? M
       : never]: // biome-ignore lint/suspicious/noExplicitAny: as above
-  C[M] extends (...input: infer I) => Written<any> ? (...input: I) => void : never;
+  Collection[M] extends (...input: infer I) => Written<any> ? (...input: I) => void : never;
 };
 
 /** Returns a collection's write methods within a transaction. */

@@ -5,14 +5,14 @@ import type { Logger } from "./logging/logger.ts";
 import type { ProblemCode } from "./problem-kinds.ts";
 
 /** A node's current problem. `message` describes what is wrong and how to fix it. */
-export type Problem = Readonly<{
-  code: ProblemCode;
+export type Problem = {
+  readonly code: ProblemCode;
   /** The affected group. Undefined if the problem affects the whole node. */
-  group?: string;
-  message: string;
+  readonly group?: string;
+  readonly message: string;
   /** When the problem started, as a Unix timestamp in milliseconds. */
-  sinceMs: number;
-}>;
+  readonly sinceMs: number;
+};
 
 /** A problem as it is sent to inspection clients. */
 export type KeyedProblem = Problem & {

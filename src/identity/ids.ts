@@ -12,6 +12,7 @@ export type PeerId = UniqueId & { readonly "~peer": true };
 export const ID_BYTES = 32;
 const HEX_64 = /^[0-9a-fA-F]{64}$/;
 
+/** Functions that create and format ids. */
 export const UniqueId = {
   /**
    * Turns a string into an id. A string of 64 hex digits is used as the id. Any other string is hashed (BLAKE3 of its

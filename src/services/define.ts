@@ -17,6 +17,10 @@ const RUNTIME = Symbol.for("mosaik.service/1");
  * Defines a function that other nodes can call. A schema does not remove fields before sending: the original value is
  * sent, and the receiver gets the schema's output. Peers that use the same name share the same service.
  *
+ * @example
+ * const Quotes = defineService<{ item: string }, number>("quotes");
+ * network.services.serve(Quotes, ({ item }) => fetchPrice(item));
+ *
  * @param name - at most 256 bytes
  * @param options.request - validates a request at the caller and again at the server, whose handler receives the schema's output. Must be synchronous
  * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output. Must be synchronous

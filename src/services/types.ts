@@ -23,11 +23,11 @@ export interface Call {
 /** Request and reply between nodes. */
 export interface Services {
   /**
-   * Answers calls on this node, by default from every peer and up to 1,024 at a time.
+   * Answers a service's calls on this node. The handle's `close` sends new calls to other servers and waits for the running ones, so a handler
+   * must not await it.
    *
-   * The handle's `close` sends new calls to other servers and waits for the running ones, so a handler must not await it. If its signal aborts, so do
-   * they. `network.close()` does the same after five seconds. A caller that is blocked throughout the shutdown gets only the replies that fit in its
-   * connection's TCP buffers, which all its services share.
+   * @example
+   * const server = network.services.serve(Quotes, ({ item }) => fetchPrice(item), { concurrency: 50 });
    *
    * @param handler - throw a `Rejection` to give the caller a reason. Any other error gives it `call-failed` and is logged here, even after an abort,
    *   unless it is the signal's reason or has that as its `cause`
@@ -46,6 +46,10 @@ export interface Services {
   /**
    * Creates a client for a service. Returns immediately, even if the service has no server. Keep the client for all
    * calls, because it connects to all servers, including one on this node.
+   *
+   * @example
+   * const quotes = network.services.connect(Quotes);
+   * const price = await quotes.call({ item: "tea" });
    *
    * @param options.require - the servers to use. Default: all
    * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
@@ -97,10 +101,11 @@ export interface ServiceClient<In, Reply> extends Handle {
     offline(options?: Deadline): Promise<void>;
   };
   /**
-   * Calls the service, and resolves with its response. A call that fails may still have run, so check the error's
-   * `outcome` before you retry. A call goes to the server with the fewest open calls from this client, and among those
-   * the nearest, and avoids servers that fail or time out. It waits for a server until the deadline. The request is
-   * copied at the call.
+   * Calls the service on one of its servers, and resolves with the reply. It waits for a server until the deadline. A call that fails may still
+   * have run, so check the error's `outcome` before you retry.
+   *
+   * @example
+   * const price = await quotes.call({ item: "tea" }, { timeoutMs: 2_000 });
    *
    * @param options.to - call only this server
    * @throws `no-server`, `closed`, or the reason of `signal`: the call did not start

@@ -1,24 +1,24 @@
-import { badOption, type Options } from "../env/index.ts";
+import { badOption } from "../env/index.ts";
 import type { SimulatedNode, Simulation } from "./simulation.ts";
 
 /**
  * Faults that are injected automatically while a scenario runs. Each crash, pause and disk error hits one node at a
  * random moment in the first ten virtual seconds.
  */
-export type Faults = Options<{
+export type Faults = {
   /** The probability that a packet is lost. Nodes use TCP, so a loss only delays the data. */
-  loss: number;
+  readonly loss?: number | undefined;
   /** The probability that a packet is duplicated. Over TCP, that only changes how the data is split on arrival. */
-  duplication: number;
+  readonly duplication?: number | undefined;
   /** The shortest and the longest delay of each piece of data. Default 0.1 to 1.5 ms. */
-  delayMs: readonly [number, number];
+  readonly delayMs?: readonly [number, number] | undefined;
   /** How many times a node crashes. It is restarted within two seconds. */
-  crashes: number;
+  readonly crashes?: number | undefined;
   /** How many times a node is paused, for up to three seconds. */
-  pauses: number;
+  readonly pauses?: number | undefined;
   /** How many times a disk fails. The node is restarted within two seconds. */
-  diskErrors: number;
-}>;
+  readonly diskErrors?: number | undefined;
+};
 
 const MILLION = 1_000_000;
 const RETRANSMISSION = { fromUs: 200_000, toUs: 300_000 };

@@ -27,9 +27,9 @@ export interface SimNode {
 }
 
 /** A node in a group that `sim.group` created. */
-export interface SimMember<M extends AnyMachine> extends SimNode {
+export interface SimMember<Definition extends AnyMachine> extends SimNode {
   /** The member's group. Each restart gives it a new one. */
-  readonly group: Group<M>;
+  readonly group: Group<Definition>;
 }
 
 /** A node that runs your application, and starts it again after each restart. */
@@ -38,7 +38,7 @@ export interface SimApp<App> extends SimNode {
    * Calls the application, as a request would. It first waits until the application has started. If the node crashes during the call, it rejects with
    * the code `closed` and the outcome `unknown`, whereas calling the application directly would never settle.
    */
-  run<R>(work: (app: App) => R | Promise<R>): Promise<R>;
+  run<Result>(work: (app: App) => Result | Promise<Result>): Promise<Result>;
 }
 
 /** The simulated environment of one run. Use it to start nodes and inject faults. */
@@ -51,14 +51,14 @@ export interface Sim {
    * @param options.leadership - each member's preference, by name. Default: `"normal"`
    * @param options.tuning - applies to all members
    */
-  group<M extends AnyMachine, const Name extends string>(
-    machine: M,
+  group<Definition extends AnyMachine, const Name extends string>(
+    machine: Definition,
     names: readonly Name[],
     options?: Options<{
       leadership: Partial<Record<NoInfer<Name>, LeadershipPreference>>;
       tuning: OpenOptions["tuning"];
     }>,
-  ): Promise<Record<Name, SimMember<M>>>;
+  ): Promise<Record<Name, SimMember<Definition>>>;
   /**
    * Starts nodes with these names, and calls `start` on each, now and after every restart. Resolves once `start` has resolved on all of them. A `join`
    * without `expect` waits for all of these nodes, or for five. A node that `node` has already started keeps its options.
@@ -92,16 +92,16 @@ export interface Sim {
 export type Scenario = (sim: Sim) => Promise<void>;
 
 /** The options of `simulate`. Set the environment variable `MOSAIK_SEED` to run only that seed. */
-export type SimulateOptions = Options<{
+export type SimulateOptions = {
   /** The number of runs. Default 10. */
-  seeds: number;
+  readonly seeds?: number | undefined;
   /** The seed of the first run. Each later run adds one. Default 1. */
-  seed: number;
+  readonly seed?: number | undefined;
   /** Faults to inject automatically. */
-  faults: Faults;
+  readonly faults?: Faults | undefined;
   /** A file for the timeline of the run that failed, or else of the last run. It has the Trace Event format, which Perfetto and Chrome open. */
-  traceEvents: string;
-}>;
+  readonly traceEvents?: string | undefined;
+};
 
 const SEEDS = 10;
 const ELECT_MS = 20_000;
@@ -110,6 +110,15 @@ const ONLINE_MS = 60_000;
 /**
  * Runs a scenario once for each seed, on virtual time, in any test runner. Raft's invariants are checked after every event, and linearizability at
  * the end. The same seed always produces the same history.
+ *
+ * @example
+ * await simulate(async (sim) => {
+ *   const { ada, bob, cyd } = await sim.group(machine, ["ada", "bob", "cyd"]);
+ *   await sim.elect(ada);
+ *   sim.cut(ada, [bob, cyd]); // isolates the leader
+ *   await bob.group.execute({ add: 1 }, { timeoutMs: 20_000 });
+ *   sim.heal();
+ * });
  *
  * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the violated invariant
  */

@@ -10,7 +10,11 @@ const IN_DEFINITION = "pass it to `defineDatabase`";
 const NEVER_JOINS = "remove it, because with a definition only calls on `tx` belong to a transaction";
 
 /**
- * Defines a database by its name and its migrations. Open it with `openDatabase`.
+ * Defines a replicated SQLite database by its name and its migrations.
+ *
+ * @example
+ * const Shop = defineDatabase("shop", { migrations: ["CREATE TABLE stock (item TEXT PRIMARY KEY, count INTEGER)"] });
+ * const db = openDatabase(network, Shop, { expect: 3 });
  *
  * @throws `bad-option`
  */

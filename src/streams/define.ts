@@ -39,13 +39,16 @@ export interface StreamRuntime {
 const RUNTIME = Symbol.for("mosaik.stream/1");
 
 /**
- * Defines a stream by its name and value type. Peers that use the same name share the same stream.
+ * Defines a stream, which carries typed values from producers to consumers on any node. Peers that use the same name share the same stream.
+ *
+ * @example
+ * const Orders = defineStream<{ item: string }>("orders");
+ * for await (const order of network.streams.consume(Orders)) console.log(order.item);
  *
  * @param name - at most `LIMITS.nameBytesMax` (256) bytes
  * @param options.schema - validates a value at the producer and again at each consumer, which receives the schema's output. Must
  *   be synchronous
- * @param options.codec
- * - default: MessagePack for plain data. Producer and consumer must use codecs with the same name
+ * @param options.codec - default: MessagePack for plain data. Producer and consumer must use codecs with the same name
  * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Criteria come from peers, so
  *   they are untrusted. If it throws, the value does not match, and the first error is logged. Must be synchronous
  * @throws `bad-option`

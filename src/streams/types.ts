@@ -18,62 +18,67 @@ export interface StreamDefinition<In, Out, Criteria> {
  */
 export type Lagging = "disconnect" | "drop-oldest" | "drop-newest" | "wait";
 
-export type ProducerOptions<In> = Options<{
+/** Which consumers a producer accepts, and how it treats slow ones. */
+export type ProducerOptions<In> = {
   /** The consumers to serve. Default: all. */
-  require: AdmissionRule;
+  readonly require?: AdmissionRule | undefined;
   /** The maximum number of consumers. Default 4,096. */
-  maxConsumers: number;
+  readonly maxConsumers?: number | undefined;
   /** The maximum number of values queued per consumer. Its link buffers about 512 KiB more. Default 1,024. */
-  maxQueued: number;
+  readonly maxQueued?: number | undefined;
   /** The maximum number of bytes queued per consumer. A larger value is accepted if the queue is empty. Default 8 MiB. */
-  maxQueuedBytes: number;
+  readonly maxQueuedBytes?: number | undefined;
   /** What to do when a consumer's queue is full. Default `disconnect`. */
-  lagging: Lagging;
+  readonly lagging?: Lagging | undefined;
   /**
    * How many consumers must be connected for the producer to be online. Until then `send` waits. Default: one, and the
    * producer keeps its first values for up to 5 seconds for the other consumers that were already waiting.
    */
-  onlineWhen: PeerCount;
+  readonly onlineWhen?: PeerCount | undefined;
   /**
    * Called with each value that no consumer wanted, or that was sent while there was none. It is not called for values
    * dropped from a full queue. An error that it throws does not reach the sender.
    */
-  undelivered: (value: In) => void;
-}>;
+  readonly undelivered?: ((value: In) => void) | undefined;
+};
 
-export type ConsumerOptions<Criteria> = Options<{
+/** Which producers and values a consumer accepts, and how much it queues. */
+export type ConsumerOptions<Criteria> = {
   /** The producers to receive from. Default: all. */
-  require: AdmissionRule;
+  readonly require?: AdmissionRule | undefined;
   /**
    * Selects the values that this consumer wants. The producer passes it to the stream's `matches`. At most 4 KiB.
    * Default: all values.
    */
-  criteria: Criteria;
+  readonly criteria?: Criteria | undefined;
   /** The maximum number of producers to connect to. Default: all. */
-  maxProducers: number;
+  readonly maxProducers?: number | undefined;
   /**
    * Scores a producer. The consumer keeps those with the highest scores, and switches when a clearly better one appears.
    */
-  prefer: (peer: Peer) => number;
+  readonly prefer?: ((peer: Peer) => number) | undefined;
   /**
    * The maximum number of unread values. When the queue is full, the consumer stops reading its links, so the
    * producers' queues fill up. Default 1,024.
    */
-  maxQueued: number;
+  readonly maxQueued?: number | undefined;
   /**
    * What to do with a value that cannot be decoded or fails the schema: skip it and count it as missed (the default), or disconnect from that producer.
    */
-  onInvalid: "skip" | "disconnect";
+  readonly onInvalid?: "skip" | "disconnect" | undefined;
   /** How many producers must be connected for the consumer to be online. Default: none, so it is online immediately. */
-  onlineWhen: PeerCount;
-}>;
+  readonly onlineWhen?: PeerCount | undefined;
+};
 
 /** The streams of this node. */
 export interface Streams {
   /**
-   * Opens a producer, whose `send` waits by default until a consumer has connected. A second call for the same stream returns another handle to the
-   * same producer, so the definition and options must be the same. Each handle has a separate `undelivered`. A consumer must match the
-   * `require.where` of all handles. The `onlineWhen.where` of the first handle applies.
+   * Opens a producer, which sends values to a stream's consumers. A second call for the same stream returns another handle to the same producer,
+   * so the definition and options must be the same.
+   *
+   * @example
+   * const orders = network.streams.produce(Orders);
+   * await orders.send({ item: "tea" }); // waits until a consumer has connected
    *
    * @throws `bad-option`
    * @throws `definition-conflict`: the stream is already open on this node with a different definition or options
@@ -82,8 +87,12 @@ export interface Streams {
    */
   produce<In, Out, Criteria>(stream: StreamDefinition<In, Out, Criteria>, options?: ProducerOptions<In>): Producer<In>;
   /**
-   * Opens a consumer. Returns before any producer has connected, and earlier values are not replayed: await
-   * `when.subscribed()` to know that values can arrive. Each consumer has separate links and a separate queue.
+   * Opens a consumer, which receives values from a stream's producers. Earlier values are not replayed, so await `when.subscribed()` to know that
+   * values can arrive. Each consumer has separate links and a separate queue.
+   *
+   * @example
+   * await using orders = network.streams.consume(Orders);
+   * for await (const order of orders) console.log(order.item);
    *
    * @throws `bad-option`, `not-encodable` (for `criteria`), `overloaded`, `closed`
    */
@@ -94,20 +103,20 @@ export interface Streams {
 }
 
 /** The link between one producer and one consumer, as either end sees it. All counts are per link. */
-export type Channel = Readonly<{
-  peer: Peer;
+export type Channel = {
+  readonly peer: Peer;
   /** Queued values: not yet sent at a producer, not yet read at a consumer. */
-  queued: number;
+  readonly queued: number;
   /** Values that were sent or received. */
-  items: number;
+  readonly items: number;
   /** Their encoded size in bytes. */
-  bytes: number;
+  readonly bytes: number;
   /** Values that this consumer wanted and did not get. */
-  missed: number;
+  readonly missed: number;
   /** Received values that could not be decoded or failed the schema. They also count as missed. */
-  invalid: number;
-  uptimeMs: number;
-}>;
+  readonly invalid: number;
+  readonly uptimeMs: number;
+};
 
 /** Waits for a state of a producer or consumer. */
 export type StreamWhen = {
@@ -147,9 +156,11 @@ export interface Producer<In> extends Handle {
   readonly consumers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits
-   * while the producer is offline or full, by default forever. The value is copied at the call, so you can reuse the
-   * object immediately. If you do not await the call, close, abort and overload errors are ignored.
+   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits while the producer is offline
+   * or full, by default forever.
+   *
+   * @example
+   * await orders.send({ item: "tea" }, { timeoutMs: 5_000 });
    *
    * @throws `schema-rejected`, `not-encodable`, `too-large`: the value is in `details.rejected`
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting
@@ -203,17 +214,17 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
 }
 
 /** A value, with its origin. */
-export type Message<Out> = Readonly<{
-  value: Out;
-  from: PeerId;
+export type Message<Out> = {
+  readonly value: Out;
+  readonly from: PeerId;
   /**
    * Increases by one with each value from that producer that matches the consumer's criteria. The starting number is arbitrary.
    */
-  sequence: number;
+  readonly sequence: number;
   /**
    * The number of values that this consumer missed just before this one, including invalid ones. Values from before the
    * producer admitted the consumer do not count, unless the consumer was already waiting for a new producer. Neither do
    * those that were sent after a minute without any consumer for these criteria.
    */
-  missed: number;
-}>;
+  readonly missed: number;
+};

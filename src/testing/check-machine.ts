@@ -48,6 +48,9 @@ interface Step {
  * one replica is restored from a snapshot. Both get the same commands, group times and `context.random`, but different system clocks, time zones,
  * default locales and platform random numbers.
  *
+ * @example
+ * checkMachine(machine, { commands: (random) => ({ add: Math.floor(random() * 10) }), queries: () => "value" });
+ *
  * @param machine - with `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`. That skips batches that
  *   throw or read `Math.random`, or `Date` across different times, and ignores the order of snapshot chunks unless there is a `sync`
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
@@ -58,15 +61,15 @@ interface Step {
  * @throws an error that names the first command that had different effects on the replicas, threw anything other than a `Rejection`, or was rejected
  *   after changing the state; `bad-option`
  */
-export function checkMachine<M extends AnyMachine, Name extends string = never>(
-  machine: M,
+export function checkMachine<Definition extends AnyMachine, Name extends string = never>(
+  machine: Definition,
   // `Name` keeps the compiler from widening `() => "value"` to a function that returns any string.
   options: Options<{
     runs: number;
     seed: number;
-    queries: (random: () => number) => QueryOf<M> | (Name & QueryOf<M>);
+    queries: (random: () => number) => QueryOf<Definition> | (Name & QueryOf<Definition>);
   }> & {
-    commands(random: () => number): CommandOf<M>;
+    commands(random: () => number): CommandOf<Definition>;
   },
 ): void {
   const { runs = RUNS, seed, commands, queries } = checkRunOptions(options);

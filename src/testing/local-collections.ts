@@ -27,16 +27,14 @@ export interface LocalCollections extends CollectionGroup {
 }
 
 /**
- * Opens collections in a unit test:
+ * Opens collections in a unit test, without a network.
  *
- * ```ts
- * const shop = localCollections();
- * const stock = shop.collection(defineMap<string, number>("stock"));
+ * `update` only validates its options, and `leave` closes the group. `export`, `recover`, `removeVoter` and `transferLeadership` fail, because
+ * they need a network.
+ *
+ * @example
+ * const stock = localCollections().collection(defineMap<string, number>("stock"));
  * await stock.set("tea", 3);
- * ```
- *
- * `update` only validates its options, and `leave` closes the group. `export`, `recover`, `removeVoter` and `transferLeadership` fail, because they
- * need a network.
  *
  * @param options.startMs - the time at the start, in ms since 1970. Pass `Date.now()` if your code computes `expiresAt` from it. Default: the start of 2026
  * @throws `bad-option`

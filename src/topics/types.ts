@@ -8,22 +8,24 @@ export interface TopicDefinition<In, Out = In> {
   readonly "~topic"?: [(value: In) => void, Out];
 }
 
-export type TopicOptions = Options<{
+/** The options of a topic on this node. */
+export type TopicOptions = {
   /** The peers to exchange messages with, in both directions. Default: all. */
-  require: AdmissionRule;
-}>;
+  readonly require?: AdmissionRule | undefined;
+};
 
-export type SubscribeOptions = Options<{
+/** The options of one subscription. */
+export type SubscribeOptions = {
   /** Ends the subscription. `subscribe`, or the loop that reads it, then rejects with the signal's reason. */
-  signal: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Limits only the wait for the peers to confirm, which takes at most a second. `subscribe` then rejects with `timeout`. */
-  timeoutMs: number;
+  readonly timeoutMs?: number | undefined;
   /** The maximum number of unread messages. Beyond that, or beyond 8 MiB, the oldest ones are dropped and counted as missed. Default 1,024. */
-  maxQueued: number;
-}>;
+  readonly maxQueued?: number | undefined;
+};
 
 /** Await it to know that the subscription is in place, or pass it straight to `for await`. */
-export type Subscribing<T> = Promise<Subscription<T>> & AsyncIterable<T>;
+export type Subscribing<Value> = Promise<Subscription<Value>> & AsyncIterable<Value>;
 
 /** The topics of this node. */
 export interface Topics {
@@ -54,10 +56,12 @@ export interface Topics {
  */
 export interface Topic<In, Out = In> extends Handle {
   /**
-   * Subscribes to one channel, or to all channels with a prefix, and resolves when the peers have confirmed, or after a
-   * second. The subscription gets no earlier messages, so await it before you cause the ones that you need. Whatever
-   * this node or a confirmed peer publishes afterwards is delivered in order, or counted as missed. A peer that was
-   * late or has lost its link is not waited for until it responds again.
+   * Subscribes to one channel, or to all channels with a prefix, and resolves when the peers have confirmed, or after a second. Whatever this node
+   * or a confirmed peer publishes afterwards is delivered in order, or counted as missed. Earlier messages are not replayed.
+   *
+   * @example
+   * const messages = await chat.subscribe({ prefix: "room/" });
+   * for await (const { channel, value } of messages) console.log(channel, value);
    *
    * @throws `bad-option`, `closed`, or the reason of the signal
    * @throws `overloaded`: the topic already has 250,000 subscriptions on this node
@@ -75,11 +79,11 @@ export interface Topic<In, Out = In> extends Handle {
     options: SubscribeOptions & { readonly lossNotices: boolean },
   ): Subscribing<TopicMessage<Out> | TopicLoss>;
   /**
-   * Publishes a value to the subscribers of a channel. Resolves when the value is queued, not when it has arrived, even
-   * if the channel has no subscriber. The value is copied at the call.
+   * Publishes a value to the subscribers of a channel. Resolves when the value is queued, not when it has arrived, even if the channel has no
+   * subscriber. It may wait for a slow node, within the limits that `Topic` describes.
    *
-   * The first call waits up to a second for the subscriptions of the known peers. A call also waits while the queue for a receiving node is half
-   * full, and later calls wait behind it. `Topic` has the limits.
+   * @example
+   * await chat.publish("room/42", "hello");
    *
    * @throws `bad-option`, `schema-rejected`, `not-encodable`, `too-large`
    * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting, because the caller does not await them
@@ -89,17 +93,22 @@ export interface Topic<In, Out = In> extends Handle {
 }
 
 /** A published value, with its origin. */
-export type TopicMessage<Out> = Readonly<{
-  channel: string;
+export type TopicMessage<Out> = {
+  readonly channel: string;
   /** All subscriptions on this node get the same object, so do not modify it. */
-  value: Out;
-  from: PeerId;
+  readonly value: Out;
+  readonly from: PeerId;
   /**
    * The number of messages from that publisher that this subscription missed just before this one. It also includes the losses of other publishers that
    * have sent nothing since. After a late confirmation or a broken link the number is unknown, and counts as 1.
    */
-  missed: number;
-}>;
+  readonly missed: number;
+};
 
 /** A notice of lost messages, for a subscription with `lossNotices`. Unlike a message, it has no `channel`. */
-export type TopicLoss = Readonly<{ channel: undefined; value: undefined; from: undefined; missed: number }>;
+export type TopicLoss = {
+  readonly channel: undefined;
+  readonly value: undefined;
+  readonly from: undefined;
+  readonly missed: number;
+};

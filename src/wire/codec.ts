@@ -7,7 +7,7 @@ import { readValue } from "./value-reader.ts";
 import { writeValue } from "./value-writer.ts";
 
 /** Encodes values to bytes and back. Equal values that were built in the same way encode to the same bytes. */
-export interface Codec<T> {
+export interface Codec<Value> {
   /** Peers compare codec names, so two codecs with the same name must use the same format. */
   readonly name: string;
   /**
@@ -15,14 +15,14 @@ export interface Codec<T> {
    *
    * @throws any error for a value that it cannot encode. The user's call fails with this error
    */
-  encode(value: T): Uint8Array;
+  encode(value: Value): Uint8Array;
   /**
    * Decodes a value. The bytes come from other nodes, so validate them before you return the value.
    *
    * @throws DecodeError, or any other error, for bytes that it cannot decode. In a stream, the link to the peer that sent them closes. In a group,
    *   the command fails for its caller
    */
-  decode(bytes: Uint8Array): T;
+  decode(bytes: Uint8Array): Value;
 }
 
 /** A codec that writes values into a larger message, so that a value needs no separate buffer. */

@@ -4,7 +4,7 @@
  * `transport` carries the messages of `protocol`. `recovery` keeps sessions and missed packets in a group.
  */
 import type { CollectionGroup } from "../../collections/index.ts";
-import { badOption, checkFields, type Options } from "../../env/index.ts";
+import { badOption, checkFields } from "../../env/index.ts";
 import { internalsOf, type Network } from "../../network/index.ts";
 import { type LocalAdapter, type Namespace, NamespaceAdapter } from "./adapter.ts";
 import { Cluster } from "./cluster.ts";
@@ -22,9 +22,9 @@ import { Cluster } from "./cluster.ts";
  *   behind, misses messages and logs a warning.
  * - `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other servers, and log a warning.
  */
-export type SocketOptions = Options<{
+export type SocketOptions = {
   /** Servers with the same name form one cluster. Default: `socket.io`. */
-  name: string;
+  readonly name?: string | undefined;
   /**
    * Stores sessions and missed events for socket.io's `connectionStateRecovery`. Nothing else needs a group.
    *
@@ -33,8 +33,8 @@ export type SocketOptions = Options<{
    * another room, is unavailable: expired, beyond the 8 MiB, or above 1 MiB. If some clients rarely get events, broadcast a small one
    * to everyone regularly.
    */
-  group: CollectionGroup;
-}>;
+  readonly group?: CollectionGroup | undefined;
+};
 
 /** The part of a socket.io server that is used here. */
 interface Server {

@@ -26,12 +26,17 @@ const CHANGED_BY_REPLAY =
  * Turns what the commands of `from` emit to one queue into jobs in `to`, in order, until the handle or a group closes. Call it on every member that
  * may write, with the same `to`. Messages wait in `from` while no member delivers.
  *
+ * @example
+ * const users = network.groups.join("users", { machine, expect: 3 }); // with `emits: [Mails]`
+ * deliverJobs(users, shop, Mails);
+ * shop.collection(Mails).work((job) => sendMail(job.value));
+ *
  * @throws `bad-option`
  */
-export function deliverJobs<M extends AnyMachine, V, Result, Progress, In>(
-  from: Group<M>,
+export function deliverJobs<Definition extends AnyMachine, Value, Result, Progress, In>(
+  from: Group<Definition>,
   to: CollectionGroup,
-  queue: CollectionDefinition<Queue<V, Result, Progress, In>>,
+  queue: CollectionDefinition<Queue<Value, Result, Progress, In>>,
 ): Handle {
   const { env, logger, member } = checkSender(from, queue);
   const read = <T>(pick: (pending: QueueMessages) => T, options: ReadOptions) =>
@@ -69,9 +74,9 @@ export function deliverJobs<M extends AnyMachine, V, Result, Progress, In>(
  * @returns the number of discarded messages
  * @throws `bad-option`; the errors of `Group.execute`
  */
-export async function dropMessages<M extends AnyMachine, V, Result, Progress, In>(
-  from: Group<M>,
-  queue: CollectionDefinition<Queue<V, Result, Progress, In>>,
+export async function dropMessages<Definition extends AnyMachine, Value, Result, Progress, In>(
+  from: Group<Definition>,
+  queue: CollectionDefinition<Queue<Value, Result, Progress, In>>,
   options: Deadline = {},
 ): Promise<number> {
   checkSender(from, queue);

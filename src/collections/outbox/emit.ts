@@ -9,17 +9,30 @@ import { bytesOf, textOf as textOfBytes, textOfJobData, Values } from "../values
 import { checkMessageSize } from "./source.ts";
 
 /**
- * Adds a job from inside a command, unless that command then throws. The value waits in the group's outbox until `deliverJobs` turns it into exactly
- * one job. The queue's `codec` runs here, but its `schema` never does, because a stricter one would make old commands fail in a replay.
+ * Adds a job from inside a command, for a side effect such as sending a mail. The value waits in the group's outbox until `deliverJobs` turns it
+ * into exactly one job. A command that throws emits nothing. The queue's `schema` does not run here.
+ *
+ * @example
+ * const Mails = defineQueue<{ to: string }>("mails");
+ * const machine = defineMachine("users", {
+ *   state: () => ({ addresses: new Set<string>() }),
+ *   emits: [Mails],
+ *   commands: {
+ *     signUp(users, to: string, context) {
+ *       users.addresses.add(to);
+ *       emit(context, Mails, { to });
+ *     },
+ *   },
+ * });
  *
  * @param options - as for `add`. `delayMs` counts from the delivery, so pass `at` for a deadline
  * @returns false, and emits nothing, if the command is from before the `version` that added this queue to `emits`
  * @throws `bad-option`, `not-encodable`; `too-large` beyond 512 KiB
  */
-export function emit<V, Result, Progress, In>(
+export function emit<Value, Result, Progress, In>(
   context: ApplyContext,
-  queue: CollectionDefinition<Queue<V, Result, Progress, In>>,
-  value: NoInfer<V>,
+  queue: CollectionDefinition<Queue<Value, Result, Progress, In>>,
+  value: NoInfer<Value>,
   options: JobOptions = {},
 ): boolean {
   if (Array.isArray(context)) throw badOption("context", "must be that of one command: pass `context[i]`");

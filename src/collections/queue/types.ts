@@ -13,17 +13,20 @@ import type { Synced, SyncedOption } from "../views/synced.ts";
  * The group counts a job toward a rate when a worker takes it. A worker that was blocked and starts its jobs late still keeps to the rate itself, and
  * hands back the jobs that have waited for more than `perMs`. After a shorter delay, its starts can share a period with those of other workers.
  */
-export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;
+export type Limit = {
+  readonly running?: number | undefined;
+  readonly rate?: Readonly<{ count: number; perMs: number }> | undefined;
+};
 
 /**
  * The settings of a queue. To change them, deploy new values, because each process sends its own with its commands. A new `keepDoneMs` or
  * `keepFailedMs` does not affect jobs that have already ended.
  */
-export type QueueOptions = Options<{
+export type QueueOptions = {
   /** Limits how many jobs run concurrently, or how often they start, across all workers. Default: none. */
-  limit: Limit;
+  readonly limit?: Limit | undefined;
   /** Like `limit`, but counted separately for the jobs of each `key`. `running` defaults to 1. */
-  limitPerKey: Limit;
+  readonly limitPerKey?: Limit | undefined;
   /**
    * The queue's memory limit, beyond which `add` fails with `group-full`. With or without this option, `add` also fails once the group has used three
    * quarters of its own `maxBytes`.
@@ -38,28 +41,29 @@ export type QueueOptions = Options<{
    *
    * Only `follow` can exceed these limits: if a single item of the list is larger than `maxBytes`, it becomes a job once the queue is idle.
    */
-  maxBytes: number;
+  readonly maxBytes?: number | undefined;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
-  keepDoneMs: number;
+  readonly keepDoneMs?: number | undefined;
   /** How long a failed job is kept. The queue never drops it early to free memory, but a new job with the same id replaces it. Default: 14 days. */
-  keepFailedMs: number;
+  readonly keepFailedMs?: number | undefined;
   /** How many done and cancelled jobs are kept at most. The oldest are dropped first, and those that another job needs for its `after` do not count. Default: no maximum. */
-  keepDoneCount: number;
+  readonly keepDoneCount?: number | undefined;
   /** The same for failed jobs. Default: no maximum. */
-  keepFailedCount: number;
-}>;
+  readonly keepFailedCount?: number | undefined;
+};
 
-export type JobOptions = Options<{
+/** The options of one job, for `queue.add` and `emit`. */
+export type JobOptions = {
   /**
    * Deduplicates jobs: `add` does nothing if an unfinished job has this id. If that job is done, failed or cancelled, the new one replaces it.
    * Default: a new unique id.
    */
-  id: string;
+  readonly id?: string | undefined;
   /**
    * If the job with this `id` has not ended, it gets this value, key, priority and time, and restarts at its first attempt. Requires `id`. With
    * `delayMs`, this is a debounce. If the job is running, the last replacement starts after that attempt.
    */
-  replace: boolean;
+  readonly replace?: boolean | undefined;
   /**
    * Orders related jobs, such as those of one tenant. Jobs with the same key start in the order in which they became due, and a job that waits for a
    * retry stays ahead of the later ones. Different keys take turns, so a key with many jobs cannot starve the others.
@@ -67,50 +71,50 @@ export type JobOptions = Options<{
    * If a key's next job and a job without a key have the same priority, the one that became due first starts first. A retry counts as due from the
    * end of its backoff.
    */
-  key: string;
+  readonly key?: string | undefined;
   /** The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key. Default: 0. */
-  priority: number;
+  readonly priority?: number | undefined;
   /** The job starts no earlier than this long from now, by the wall clock. */
-  delayMs: number;
+  readonly delayMs?: number | undefined;
   /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
-  at: number | Date;
+  readonly at?: number | Date | undefined;
   /**
    * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted or their ids reused, they
    * are kept until this one has ended, so its handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
    */
-  after: readonly JobName[];
+  readonly after?: readonly JobName[] | undefined;
   /** How often this job is tried. Default: the worker's `attempts`. */
-  attempts: number;
+  readonly attempts?: number | undefined;
   /** The wait after each failed attempt of this job. Default: the worker's `backoffMs`. */
-  backoffMs: number;
-}>;
+  readonly backoffMs?: number | undefined;
+};
 
 /** A schedule that the group remembers. Times are in milliseconds since 1970. */
-export type ScheduleInfo = Readonly<{
-  id: string;
+export type ScheduleInfo = {
+  readonly id: string;
   /** The last time that it has taken, or when it was created if it has not taken one yet. */
-  lastAtMs: number;
+  readonly lastAtMs: number;
   /** Known only on a node that has this schedule open. */
-  nextAtMs: number | undefined;
-}>;
+  readonly nextAtMs: number | undefined;
+};
 
 /** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or `cancelled`. */
-export type JobFailure = Readonly<{
-  reason: string;
-  data: unknown;
-  message: string;
-  stack: string | undefined;
+export type JobFailure = {
+  readonly reason: string;
+  readonly data: unknown;
+  readonly message: string;
+  readonly stack: string | undefined;
   /** The error's `code`, such as `ECONNREFUSED`, or else that of its cause. */
-  code?: string | number;
+  readonly code?: string | number;
   /** The error's `status` or `statusCode`, such as 503, or else that of its cause. */
-  status?: string | number;
-}>;
+  readonly status?: string | number;
+};
 
 /** A copy of a job, as this member knows it. Times are in milliseconds since 1970. */
-export type JobInfo<V, Result, Progress> = Readonly<
+export type JobInfo<Value, Result, Progress> = Readonly<
   {
     id: string;
-    value: V;
+    value: Value;
     key: string | undefined;
     priority: number;
     /** The attempts that have started, except for those that were postponed or handed back. */
@@ -135,22 +139,23 @@ export type JobInfo<V, Result, Progress> = Readonly<
 >;
 
 /** What a worker's hooks and `backoffMs` get of a `Job`. `value` is undefined if the `codec` cannot decode it. */
-export type JobAttempt<V> = Omit<Job<V>, "save" | "finish" | "postpone" | "signal" | "isHeld">;
+export type JobAttempt<Value> = Omit<Job<Value>, "save" | "finish" | "postpone" | "signal" | "isHeld">;
 
-export type WorkOptions<V = unknown, Result = unknown> = Options<{
+/** The options of a worker, for `queue.work`. */
+export type WorkOptions<Value = unknown, Result = unknown> = {
   /**
    * How many jobs this worker runs at once. Default: 1.
    *
    * A handler deadlocks if it awaits `queue.run` for a job that cannot start until the handler returns, because the job has the same `key` or no slot
    * is free. It also deadlocks if it awaits its own worker's `close`. Both are logged as a `possible deadlock` after a minute without progress.
    */
-  concurrency: number;
+  readonly concurrency?: number | undefined;
   /** How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
-  attempts: number;
+  readonly attempts?: number | undefined;
   /** The wait after a failed attempt, unless the job has its own. The default, which also applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
-  backoffMs: number | ((attempt: number, error: unknown, job: JobAttempt<V>) => number);
+  readonly backoffMs?: number | ((attempt: number, error: unknown, job: JobAttempt<Value>) => number) | undefined;
   /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
-  attemptTimeoutMs: number;
+  readonly attemptTimeoutMs?: number | undefined;
   /**
    * How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000.
    *
@@ -158,23 +163,25 @@ export type WorkOptions<V = unknown, Result = unknown> = Options<{
    * That does not help if handlers first await I/O and then block, because several of them can then block in a row. In that case, keep a handler's
    * blocking time multiplied by `concurrency` under half of `leaseMs`.
    */
-  leaseMs: number;
+  readonly leaseMs?: number | undefined;
   /**
    * Called on this node once the group has recorded that an attempt of this worker is done.
    *
    * Neither hook is awaited, and what they throw is only logged. An attempt that is postponed, handed back or cancelled calls neither.
    */
-  onCompleted: (job: JobAttempt<V>, result: Result) => unknown;
+  readonly onCompleted?: ((job: JobAttempt<Value>, result: Result) => unknown) | undefined;
   /**
    * The same for each failed attempt, with what the handler threw, or the reason of `signal` after a timeout or a lost lease. An attempt that is
    * postponed, handed back or cancelled has not failed.
    */
-  onFailed: (job: JobAttempt<V>, error: unknown, outcome: Readonly<{ isLastAttempt: boolean }>) => unknown;
-}>;
+  readonly onFailed?:
+    | ((job: JobAttempt<Value>, error: unknown, outcome: Readonly<{ isLastAttempt: boolean }>) => unknown)
+    | undefined;
+};
 
 /** Prevents an asynchronous function from matching where the result is `void`. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a union with `void` accepts no promise
-export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
+export type Synchronous<Result> = [Result] extends [void] ? void | undefined : Result;
 
 /**
  * One attempt at a job.
@@ -185,11 +192,11 @@ export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
  * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
  * share a token.
  */
-export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
+export interface Job<Value, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
   readonly id: string;
   /** 32 hex digits that are the same for all attempts at this job, even after `retry`, and different for every other job, even one with this `id`. */
   readonly idempotencyKey: string;
-  readonly value: V;
+  readonly value: Value;
   readonly key: string | undefined;
   /** Starts at 1. */
   readonly attempt: number;
@@ -229,18 +236,18 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
 }
 
 /** A job's state or progress changed. `job` is undefined if it was deleted or dropped. */
-export type JobChange<V, Result, Progress> = Readonly<{
-  id: string;
-  job: JobInfo<V, Result, Progress> | undefined;
-  position: number;
-}>;
+export type JobChange<Value, Result, Progress> = {
+  readonly id: string;
+  readonly job: JobInfo<Value, Result, Progress> | undefined;
+  readonly position: number;
+};
 
 /**
  * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause`, `resume` and `unschedule` can be part of a transaction.
  *
  * `work`, `schedule` and `follow` return immediately, and their handles keep working through elections. If one cannot continue, its `closed` gives the error.
  */
-export interface Queue<V, Result = void, Progress = unknown, In = V> {
+export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   readonly name: string;
   readonly counts: Readonly<Record<JobState, number>>;
   readonly workers: readonly Readonly<{ peer: PeerId; concurrency: number; running: number }>[];
@@ -251,21 +258,24 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  get(id: string): JobInfo<V, Result, Progress> | undefined;
+  get(id: string): JobInfo<Value, Result, Progress> | undefined;
   /** Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if delayed, or the latest if ended. */
-  jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<V, Result, Progress>>;
+  jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<Value, Result, Progress>>;
   /** Returns the schedules that the group remembers, by id, even those that no node has open. */
   schedules(): readonly ScheduleInfo[];
   /** Like a plain `watch`, and marks the end of the initial jobs. Only that event has a `type`. */
-  watch(options: WatchOptions<string> & SyncedOption): Subscription<JobChange<V, Result, Progress> | Synced>;
+  watch(options: WatchOptions<string> & SyncedOption): Subscription<JobChange<Value, Result, Progress> | Synced>;
   /**
    * Subscribes to changes of state and progress. A slow reader may get only the last change of a job, as with a map.
    */
-  watch(options?: WatchOptions<string>): Subscription<JobChange<V, Result, Progress>>;
+  watch(options?: WatchOptions<string>): Subscription<JobChange<Value, Result, Progress>>;
 
   /**
    * Adds a job. Resolves when the job is stored, not when it has run. If a job with this `id` has not ended yet, no
    * other is added, and `isNew` is false.
+   *
+   * @example
+   * await mails.add({ to: "ada@example.com" }, { id: "welcome-ada", delayMs: 60_000 });
    *
    * @throws `group-full`; the errors of `Group.execute`
    */
@@ -318,22 +328,24 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    *
    * The worker's `close` waits for running jobs, so a handler must not await it.
    *
-   * @returns the worker. When its `close` is aborted, it aborts its jobs and hands them back, which uses no attempt. Closing the group or the network
-   *   does that after five seconds, and so does a `leave` that succeeds
+   * @example
+   * const worker = mails.work((job) => sendMail(job.value), { concurrency: 10 });
+   *
    * @throws `bad-option`
    */
-  work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions<V, Result>): Handle;
+  work(
+    handler: (job: Job<Value, Result, Progress>) => Result | Promise<Result>,
+    options?: WorkOptions<Value, Result>,
+  ): Handle;
 
   /**
-   * Adds a job at each scheduled time, but only while such a handle is open on some node. All missed times result in
-   * one job, for the latest. The group takes each time once, however many nodes call this.
+   * Adds a recurring job, for as long as such a handle is open on some node. The group takes each scheduled time once, however many nodes call
+   * this. Missed times result in one job, and each job replaces the previous one.
    *
-   * Each job has this `id` and replaces the previous one, even if that has failed or waits for a retry, so attempts never overlap or pile up. For a
-   * history of runs, let it `add` a separate job.
+   * @example
+   * mails.schedule("hourly-report", 3_600_000, { to: "ada@example.com" });
    *
-   * @param id - the group remembers only the last time of each id, so a changed pattern may run immediately for a time that it seems to have missed
-   * @param next - a number means its multiples since 1970. A function, such as `(after) => cron.nextRun(after)`, must name fixed times, so croner's
-   *   `maxRuns` and `interval` do not work. The schedule ends when it returns no later time
+   * @param next - an interval in milliseconds, counted from 1970, or a function such as `(after) => cron.nextRun(after)`
    * @throws `bad-option`, `schema-rejected`, `not-encodable`
    */
   schedule(
@@ -363,7 +375,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    */
   follow(
     // biome-ignore lint/suspicious/noExplicitAny: the list's input type does not matter
-    list: ReplicatedList<V, any>,
-    options?: Options<{ since: number; where: (value: V) => boolean; key: (value: V) => string | undefined }>,
+    list: ReplicatedList<Value, any>,
+    options?: Options<{ since: number; where: (value: Value) => boolean; key: (value: Value) => string | undefined }>,
   ): Handle;
 }

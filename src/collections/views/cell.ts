@@ -20,26 +20,26 @@ import { logReadOptions } from "./read-options.ts";
 import { showContents } from "./show.ts";
 
 /** A single replicated value. */
-export interface Cell<V, In = V> {
+export interface Cell<Value, In = Value> {
   /**
    * Returns a copy of the value, or `undefined` if none is set. Can be stale on a member, even on the leader, unless
    * you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  get(): V | undefined;
+  get(): Value | undefined;
   /**
    * Returns the value with its `position` and remaining lifetime, or `undefined` if none is set. Can be stale on a
    * member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  entry(): MapEntry<V> | undefined;
+  entry(): MapEntry<Value> | undefined;
   /**
    * Resolves with the value as soon as this member has one. Waits forever without `timeoutMs` if no value is set,
    * whereas `get` returns immediately.
    */
-  value(options?: Deadline): Promise<V>;
+  value(options?: Deadline): Promise<Value>;
   /**
    * Stores the value. Removes the value's expiry, unless you pass a new one. Resolves with `{ position, result }`,
    * which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold.
@@ -54,28 +54,31 @@ export interface Cell<V, In = V> {
    * Atomically replaces the value with what `next` returns, like a map's `update`, and `undefined` deletes it. `next`
    * runs again after a conflict, so it must have no side effects. The result is the new value.
    */
-  update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
+  update<Result extends In | undefined>(
+    next: (now: Value | undefined) => Result,
+    options?: WriteOptions & Lifetime,
+  ): Written<Result>;
   /**
    * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the same cases as a map's changes. The
    * subscription's `isAfterGap` is true if that happened just before the latest value.
    */
-  watch(options?: Wait): Subscription<V | undefined> & { readonly isAfterGap: boolean };
+  watch(options?: Wait): Subscription<Value | undefined> & { readonly isAfterGap: boolean };
 }
 
 /** A write-once value: the first write wins. */
-export interface Once<V, In = V> {
+export interface Once<Value, In = Value> {
   /**
    * Returns a copy of the value, or `undefined` if none is set. Can be stale on a member, even on the leader, unless
    * you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  get(): V | undefined;
+  get(): Value | undefined;
   /**
    * Resolves with the value as soon as this member has one. Waits forever without `timeoutMs` if no value is set,
    * whereas `get` returns immediately.
    */
-  value(options?: Deadline): Promise<V>;
+  value(options?: Deadline): Promise<Value>;
   /**
    * Stores the value if none is set yet. Otherwise the first value stays, and the result is `false`: the call does not
    * throw, except in a transaction.
@@ -83,11 +86,20 @@ export interface Once<V, In = V> {
   set(value: In, options?: LeaseOptions): Written;
 }
 
-/** Defines a single replicated value. Open it with `group.collection()`. @throws `bad-option` */
-export function defineCell<V, In = V>(
+/**
+ * Defines a single replicated value, such as a setting.
+ *
+ * @example
+ * const discount = shop.collection(defineCell<number>("discount"));
+ * await discount.set(15);
+ * discount.get(); // 15
+ *
+ * @throws `bad-option`
+ */
+export function defineCell<Value, In = Value>(
   name: string,
-  options: ValueOptions<V, In> = {},
-): CollectionDefinition<Cell<V, In>> {
+  options: ValueOptions<Value, In> = {},
+): CollectionDefinition<Cell<Value, In>> {
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.cell, values };
   return defineCollection(name, {
@@ -100,11 +112,19 @@ export function defineCell<V, In = V>(
   });
 }
 
-/** Defines a write-once value. Open it with `group.collection()`. @throws `bad-option` */
-export function defineOnce<V, In = V>(
+/**
+ * Defines a write-once value. If several nodes set it, the first write wins.
+ *
+ * @example
+ * const winner = shop.collection(defineOnce<string>("winner"));
+ * const { result: isFirst } = await winner.set("ada");
+ *
+ * @throws `bad-option`
+ */
+export function defineOnce<Value, In = Value>(
   name: string,
-  options: ValueOptions<V, In> = {},
-): CollectionDefinition<Once<V, In>> {
+  options: ValueOptions<Value, In> = {},
+): CollectionDefinition<Once<Value, In>> {
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.once, values };
   return defineCollection(name, {

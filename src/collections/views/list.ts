@@ -46,7 +46,12 @@ import { firstOf, showContents } from "./show.ts";
  * Store `position` to resume later with `watch({ since: position })`. If one command inserts several items, only the last has the command's position and the
  * others have the preceding one, so resuming never skips an item.
  */
-export type ListChange<V> = Readonly<{ type: "insert" | "delete"; index: number; value: V; position: number }>;
+export type ListChange<Value> = {
+  readonly type: "insert" | "delete";
+  readonly index: number;
+  readonly value: Value;
+  readonly position: number;
+};
 
 /**
  * A list that is replicated to every member. Reads return copies, which you may modify. Iteration sees the list as it was when the loop started.
@@ -54,7 +59,7 @@ export type ListChange<V> = Readonly<{ type: "insert" | "delete"; index: number;
  * When an in-memory group starts from scratch, its positions restart at 1. Calls in progress notice that, but a stored position can later match an
  * unrelated write, in `since` and in `ifPosition`.
  */
-export interface ReplicatedList<V, In = V> extends Iterable<V> {
+export interface ReplicatedList<Value, In = Value> extends Iterable<Value> {
   /**
    * The number of values. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    */
@@ -66,7 +71,7 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  at(index: number): V | undefined;
+  at(index: number): Value | undefined;
   /** The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent writes can shift the indexes. */
   readonly changedAt: number;
   /** Appends a value. The result is the new length. */
@@ -80,17 +85,17 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    * Removes the last value, which only this caller receives. Does not wait for a value: the result is `undefined` if
    * the list is empty.
    */
-  pop(options?: LeaseOptions): Written<V | undefined>;
+  pop(options?: LeaseOptions): Written<Value | undefined>;
   /**
    * Removes the first value, which only this caller receives. Does not wait for a value: the result is `undefined` if
    * the list is empty.
    */
-  shift(options?: LeaseOptions): Written<V | undefined>;
+  shift(options?: LeaseOptions): Written<Value | undefined>;
   /**
    * Removes and inserts values, like `Array.prototype.splice`. The result is the removed values. Concurrent writes can
    * shift the indexes, so pass `changedAt` as `ifPosition` if you computed them from a read.
    */
-  splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
+  splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly Value[]>;
   /**
    * Removes and inserts values, like `Array.prototype.splice`, and the result is the removed values. The result is
    * `false`, and nothing changes, if `lease` is lost or `changedAt` no longer equals `ifPosition`.
@@ -100,7 +105,7 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
     deleteCount: number,
     values?: readonly In[],
     options?: WriteOptions,
-  ): Written<readonly V[] | false>;
+  ): Written<readonly Value[] | false>;
   /**
    * Subscribes to changes of the list. Yields only later changes, unless you pass `since`. A `reset` event means that
    * you missed something: `maxLength` evicted items that you had not seen, you read too slowly to get every deletion,
@@ -110,19 +115,24 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    * @param options.since - resumes a watch, even after a restart: first yields the items that were inserted after this position and are still in the
    * list. If this member has not reached the position yet, the watch waits. If the group has been restored or recovered since, it yields a `reset`
    */
-  watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
+  watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<Value> | Reset>;
 }
 
 /**
- * Defines a replicated list. Open it with `group.collection()`.
+ * Defines a replicated list, whose values are in the same order on every member.
+ *
+ * @example
+ * const news = shop.collection(defineList<string>("news", { maxLength: 100 }));
+ * await news.push("Tea is back in stock");
+ * console.log([...news]);
  *
  * @param options.maxLength - each insert by this process evicts the oldest values beyond this length. Default: no limit
  * @throws `bad-option`
  */
-export function defineList<V, In = V>(
+export function defineList<Value, In = Value>(
   name: string,
-  options: ValueOptions<V, In> & Options<{ maxLength: number }> = {},
-): CollectionDefinition<ReplicatedList<V, In>> {
+  options: ValueOptions<Value, In> & Options<{ maxLength: number }> = {},
+): CollectionDefinition<ReplicatedList<Value, In>> {
   const { maxLength } = options;
   if (maxLength !== undefined && !(Number.isSafeInteger(maxLength) && maxLength >= 1)) {
     throw badOption("maxLength", `must be an integer of at least 1, got ${kindOf(maxLength)}`);

@@ -29,21 +29,25 @@ import { firstOf, showContents } from "./show.ts";
  *
  * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks, which is logged after a minute.
  */
-export interface Locks<K> {
+export interface Locks<Key> {
   /**
    * Returns the peers that hold it, in the order in which they acquired it, or an empty array. The result can be stale,
    * so never use it to decide whether you hold a lock.
    */
-  holders(key: K): readonly PeerId[];
+  holders(key: Key): readonly PeerId[];
   /**
    * Acquires the lock, and resolves with a lease, which you must release. Locks are not reentrant: acquiring one that
    * you already hold deadlocks. Waits forever without `timeoutMs`, even while the group has no leader.
+   *
+   * @example
+   * await using lease = await locks.acquire("restock", { timeoutMs: 5_000 }); // released at the end of the block
+   * await stock.set("tea", 100, { lease });
    *
    * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how
    *   long your work may take. Default: 15,000. Minimum: 5,000
    * @throws `timeout`, or the reason of `signal`. The request is then withdrawn, so it does not block other callers
    */
-  acquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;
+  acquire(key: Key, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;
   /**
    * Acquires the lock if it is available, and resolves with a lease. Resolves with `undefined` if the lock is held or
    * other callers are waiting for it. It does not wait for the lock, so `timeoutMs` limits only the request to the
@@ -51,42 +55,53 @@ export interface Locks<K> {
    *
    * @throws the errors of `Group.execute`
    */
-  tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
+  tryAcquire(key: Key, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
   /**
    * Acquires the lock, runs `work`, and releases the lock even if `work` throws. Locks are not reentrant: a nested
    * `run` for the same key deadlocks. By default, it waits for the lock forever. Losing the lock does not stop `work`,
    * so pass on `lease.signal`, and write with `{ lease }`.
    *
+   * @example
+   * await locks.run("restock", (lease) => stock.set("tea", 100, { lease }));
+   *
    * @throws `lease-lost` if the lock was lost before `work` finished
    */
-  run<R>(key: K, work: (lease: Lease) => R | Promise<R>, options?: Deadline & Options<{ leaseMs: number }>): Promise<R>;
+  run<Result>(
+    key: Key,
+    work: (lease: Lease) => Result | Promise<Result>,
+    options?: Deadline & Options<{ leaseMs: number }>,
+  ): Promise<Result>;
 }
 
 /**
- * Defines a set of distributed locks. Open it with `group.collection()`.
+ * Defines a set of distributed locks, one for each key.
+ *
+ * @example
+ * const locks = shop.collection(defineLocks("tasks"));
+ * await locks.run("invoices", ({ signal }) => sendInvoices({ signal }));
  *
  * @param options.permits - how many callers may hold one lock concurrently, as in a semaphore. Default: 1. If callers
  *   disagree, the smallest `permits` among the holders and the new caller applies
  * @throws `bad-option`
  */
-export function defineLocks<K extends Key = string>(
+export function defineLocks<KeyType extends Key = string>(
   name: string,
-  options: KeyOptions<K> & Options<{ permits: number }> = {},
-): CollectionDefinition<Locks<K>> {
+  options: KeyOptions<KeyType> & Options<{ permits: number }> = {},
+): CollectionDefinition<Locks<KeyType>> {
   const { keys, permits = 1 } = options;
   if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
     throw badOption("permits", `must be a whole number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
   }
   const lockRequestOf = (key: unknown, givenMs?: number): LockRequest => {
     const leaseMs = leaseMsOf(givenMs ?? LEASE_MS);
-    return { collection: name, key: parseKey(name, keys, key as K), leaseMs, permits };
+    return { collection: name, key: parseKey(name, keys, key as KeyType), leaseMs, permits };
   };
   return defineCollection(name, {
     kind: KIND.locks,
     writes: WRITES,
     remote: { ...remoteCallsOf("locks"), lockRequestOf },
     ignored: unknownIn(options, ["keys", "permits"]),
-    view: (access) => new LocksView<K>(access, name, lockRequestOf, keys),
+    view: (access) => new LocksView<KeyType>(access, name, lockRequestOf, keys),
   });
 }
 

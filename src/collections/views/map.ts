@@ -24,13 +24,13 @@ import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
 
 /** An entry of a map or a cell. */
-export type MapEntry<V> = Readonly<{
-  value: V;
+export type MapEntry<Value> = {
+  readonly value: Value;
   /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */
-  position: number;
+  readonly position: number;
   /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */
-  expiresInMs: number | undefined;
-}>;
+  readonly expiresInMs: number | undefined;
+};
 
 /**
  * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was
@@ -39,8 +39,11 @@ export type MapEntry<V> = Readonly<{
  * Toward a watcher's 32 MiB, each change counts as its key and value plus 200 bytes. After a gap, a `delete` can be for a key that the watcher never
  * saw. Beyond 32 MiB of waiting deletions, further ones have no `value`. After a snapshot, `isExpired` is false.
  */
-export type MapChange<K, V> = Readonly<
-  { key: K; value: V; position: number; isAfterGap?: true } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
+export type MapChange<Key, Value> = Readonly<
+  { key: Key; value: Value; position: number; isAfterGap?: true } & (
+    | { type: "set" }
+    | { type: "delete"; isExpired: boolean }
+  )
 >;
 
 /**
@@ -48,7 +51,7 @@ export type MapChange<K, V> = Readonly<
  *
  * A node sorts the keys on its first `scan` and keeps that index, so later pages are fast.
  */
-export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
+export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, Value> {
   /**
    * The number of entries. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    */
@@ -57,54 +60,62 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * Returns a copy of the value, or `undefined` if the key is absent. Can be stale on a member, even on the leader,
    * unless you await `group.sync()` first. A client reads strongly by default.
    *
+   * @example
+   * await shop.sync(); // only if you need the latest writes of other nodes
+   * const left = stock.get("tea") ?? 0;
+   *
    * @throws `not-ready` on a member that has not been online yet
    */
-  get(key: K): V | undefined;
+  get(key: Key): Value | undefined;
   /**
    * Returns whether the key exists. Can be stale on a member, even on the leader, unless you await `group.sync()`
    * first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  has(key: K): boolean;
+  has(key: Key): boolean;
   /**
    * Calls `each` with a copy of every value, in insertion order. Can be stale, even on the leader, unless you await
    * `group.sync()` first.
    */
-  forEach(each: (value: V, key: K, map: ReadonlyMap<K, V>) => void, thisArg?: unknown): void;
+  forEach(each: (value: Value, key: Key, map: ReadonlyMap<Key, Value>) => void, thisArg?: unknown): void;
   /**
    * Returns the value with its `position` and remaining lifetime, or `undefined` if the key is absent. Can be stale on
    * a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  entry(key: K): MapEntry<V> | undefined;
+  entry(key: Key): MapEntry<Value> | undefined;
   /**
    * Yields the keys in insertion order from this member's copy, which can be stale. Visits all keys even with a
    * `prefix`, so use `scan` on a large map.
    */
-  keys(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["keys"]>;
+  keys(options?: PrefixOption): ReturnType<ReadonlyMap<Key, Value>["keys"]>;
   /**
    * Yields the values in insertion order from this member's copy, which can be stale. Copies each value, and visits all
    * keys even with a `prefix`, so use `scan` on a large map.
    */
-  values(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["values"]>;
+  values(options?: PrefixOption): ReturnType<ReadonlyMap<Key, Value>["values"]>;
   /**
    * Yields `[key, value]` in insertion order from this member's copy, which can be stale. Copies each value, and visits
    * all keys even with a `prefix`, so use `scan` on a large map.
    */
-  entries(options?: PrefixOption): ReturnType<ReadonlyMap<K, V>["entries"]>;
+  entries(options?: PrefixOption): ReturnType<ReadonlyMap<Key, Value>["entries"]>;
   /**
    * Returns one page of entries. A page can be empty even if more follow, so continue until there is no `cursor`. Pages
    * are in the order of the keys, and together yield every key that exists throughout exactly once.
    */
-  scan(options?: ScanOptions): MapPage<K, V>;
+  scan(options?: ScanOptions): MapPage<Key, Value>;
   /**
    * Stores `value` under `key`. Removes the key's expiry, unless you pass a new one. Resolves with
    * `{ position, result }`, which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold. Calls
    * apply in order even if you do not await them.
+   *
+   * @example
+   * await stock.set("tea", 3);
+   * await stock.set("cake", 8, { ttlMs: 60_000 }); // expires in a minute
    */
-  set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
+  set(key: Key, value: In, options?: WriteOptions & Lifetime): Written;
   /**
    * Writes entries in order and in batches, so the source may be endless. It is not atomic: for that, use a
    * `transaction`.
@@ -113,19 +124,19 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * `details.applied` is the number of items that are known to be written.
    */
   setMany(
-    entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
+    entries: Iterable<readonly [Key, In]> | AsyncIterable<readonly [Key, In]>,
     options?: LeaseOptions & Lifetime,
   ): Written<void>;
   /**
    * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
    * absent, or if `ifPosition` or `lease` did not hold.
    */
-  delete(key: K, options?: WriteOptions): Written;
+  delete(key: Key, options?: WriteOptions): Written;
   /**
    * Deletes the keys in batches, like `setMany`. It is not atomic, except in a transaction. The result is how many of
    * the keys existed.
    */
-  deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
+  deleteMany(keys: Iterable<Key> | AsyncIterable<Key>, options?: LeaseOptions): Written<number>;
   /**
    * Atomically deletes all keys, or those with a `prefix`. Blocks every member while it deletes, so remove more than
    * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
@@ -139,50 +150,66 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * conflict, so it must have no side effects. Callers are queued, so none starves. The result is the new value. The
    * entry keeps its lifetime unless `options` sets a new one.
    *
+   * @example
+   * const { result: left } = await stock.update("tea", (count = 0) => Math.max(0, count - 1));
+   *
    * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
    */
-  update<R extends In | undefined>(
-    key: K,
-    next: (now: V | undefined) => R,
+  update<Result extends In | undefined>(
+    key: Key,
+    next: (now: Value | undefined) => Result,
     options?: WriteOptions & Lifetime,
-  ): Written<R>;
+  ): Written<Result>;
   /**
    * Adds `by` to the number at `key` atomically, with no retries however many callers compete. The result is the sum,
    * or `NaN` if a condition fails. An absent key counts as 0, and a lifetime applies only when the key is created.
    *
    * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a strict limit.
    *
+   * @example
+   * const { result: total } = await stock.increment("tea", 10);
+   *
    * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
    */
-  increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
+  increment(
+    this: ReplicatedMap<Key, number>,
+    key: Key,
+    by?: number,
+    options?: WriteOptions & Lifetime,
+  ): Written<number>;
   /**
    * Changes only the lifetime of an entry: the position stays the same, `watch` emits no event, and transactions that
    * read the entry do not conflict. So if two transactions both read `expiresInMs` and extend it, the last one wins:
    * use `set` if both must count. The result is `false` if the key does not exist.
    */
-  touch(key: K, lifetime: WriteOptions & Lifetime): Written;
+  touch(key: Key, lifetime: WriteOptions & Lifetime): Written;
   /** Like a plain `watch`, and marks the end of the initial entries. */
-  watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<MapChange<K, V> | Synced>;
+  watch(options: WatchOptions<Key> & PrefixOption & SyncedOption): Subscription<MapChange<Key, Value> | Synced>;
   /**
-   * Subscribes to changes of the map. Yields only later changes, unless you pass `initial: true`. Applying them in
-   * order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from a
-   * snapshot, may get only a key's last change, or none for a key that was added and deleted again. The next event then
-   * has `isAfterGap`.
+   * Subscribes to changes of the map. Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current
+   * state. A watcher that falls far behind may skip changes, and its next event then has `isAfterGap`.
+   *
+   * @example
+   * for await (const change of stock.watch({ initial: true })) console.log(change.type, change.key);
    */
-  watch(options?: WatchOptions<K> & PrefixOption): Subscription<MapChange<K, V>>;
+  watch(options?: WatchOptions<Key> & PrefixOption): Subscription<MapChange<Key, Value>>;
 }
 
 /**
- * Defines a replicated map. Open it with `group.collection()`.
+ * Defines a replicated map. Reads come from local memory, and writes resolve once a majority has them. Pass the key and value types as type
+ * arguments, or let TypeScript infer them from `keys` and `schema`.
  *
- * Pass the key and value types as type arguments, or let TypeScript infer them from `keys` and `schema`.
+ * @example
+ * const stock = shop.collection(defineMap<string, number>("stock"));
+ * await stock.set("tea", 3);
+ * stock.get("tea"); // 3
  *
  * @throws `bad-option`
  */
-export function defineMap<K extends Key = string, V = unknown, In = V>(
+export function defineMap<KeyType extends Key = string, Value = unknown, In = Value>(
   name: string,
-  options: KeyOptions<K> & ValueOptions<V, In> = {},
-): CollectionDefinition<ReplicatedMap<K, V, In>> {
+  options: KeyOptions<KeyType> & ValueOptions<Value, In> = {},
+): CollectionDefinition<ReplicatedMap<KeyType, Value, In>> {
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.map, keys: options.keys, values };
   return defineCollection(name, {
@@ -199,7 +226,7 @@ export function defineMap<K extends Key = string, V = unknown, In = V>(
     },
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["keys", "schema", "codec"]),
-    view: (access): ReplicatedMap<K, V, In> => new MapView(access, new Entries(access, parts), values),
+    view: (access): ReplicatedMap<KeyType, Value, In> => new MapView(access, new Entries(access, parts), values),
   });
 }
 

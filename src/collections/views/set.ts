@@ -23,12 +23,12 @@ import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
 
 /** A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or dropped. */
-export type SetChange<K> = Readonly<
-  { key: K; position: number; isAfterGap?: true } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
+export type SetChange<Key> = Readonly<
+  { key: Key; position: number; isAfterGap?: true } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
 >;
 
 /** A set that is replicated to every member and iterates in insertion order. You can pass it to native `Set` methods such as `isSubsetOf`. */
-export interface ReplicatedSet<K> extends Iterable<K> {
+export interface ReplicatedSet<Key> extends Iterable<Key> {
   /** The number of keys. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. */
   readonly size: number;
   /**
@@ -37,36 +37,36 @@ export interface ReplicatedSet<K> extends Iterable<K> {
    *
    * @throws `not-ready` on a member that has not been online yet
    */
-  has(key: K): boolean;
+  has(key: Key): boolean;
   /**
    * Yields the keys in insertion order from this member's copy, which can be stale. Visits all keys even with a
    * `prefix`, so use `scan` on a large set.
    */
-  keys(options?: PrefixOption): IterableIterator<K>;
+  keys(options?: PrefixOption): IterableIterator<Key>;
   /**
    * Returns one page of keys. A page can be empty even if more follow, so continue until there is no `cursor`. Pages
    * are in the order of the keys, and together yield every key that exists throughout exactly once.
    */
-  scan(options?: ScanOptions): SetPage<K>;
+  scan(options?: ScanOptions): SetPage<Key>;
   /**
    * Adds `key` to the set. Adding an existing key replaces its lifetime, or makes it permanent if you pass none. The
    * result is then `false`, and as with a map's `touch`, transactions that read the key do not conflict.
    */
-  add(key: K, options?: WriteOptions & Lifetime): Written;
+  add(key: Key, options?: WriteOptions & Lifetime): Written;
   /**
    * Adds keys in order and in batches, so the source may be endless. It is not atomic: for that, use a `transaction`.
    */
-  addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
+  addMany(keys: Iterable<Key> | AsyncIterable<Key>, options?: LeaseOptions & Lifetime): Written<void>;
   /**
    * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
    * absent, or if `ifPosition` or `lease` did not hold.
    */
-  delete(key: K, options?: WriteOptions): Written;
+  delete(key: Key, options?: WriteOptions): Written;
   /**
    * Deletes the keys in batches, like `addMany`. It is not atomic, except in a transaction. The result is how many of
    * the keys existed.
    */
-  deleteMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions): Written<number>;
+  deleteMany(keys: Iterable<Key> | AsyncIterable<Key>, options?: LeaseOptions): Written<number>;
   /**
    * Atomically deletes all keys, or those with a `prefix`. Blocks every member while it deletes, so remove more than
    * about 20,000 keys of a prefix with `deleteMany`. A member finds them in the index of `scan`, which each call builds
@@ -76,19 +76,28 @@ export interface ReplicatedSet<K> extends Iterable<K> {
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /** Like a plain `watch`, and marks the end of the initial keys. */
-  watch(options: WatchOptions<K> & PrefixOption & SyncedOption): Subscription<SetChange<K> | Synced>;
+  watch(options: WatchOptions<Key> & PrefixOption & SyncedOption): Subscription<SetChange<Key> | Synced>;
   /**
    * Subscribes to changes of the set. Yields only later changes, unless you pass `initial: true`. Applying them in
    * order always yields the current state. A slow reader may get a gap, as with a map.
    */
-  watch(options?: WatchOptions<K> & PrefixOption): Subscription<SetChange<K>>;
+  watch(options?: WatchOptions<Key> & PrefixOption): Subscription<SetChange<Key>>;
 }
 
-/** Defines a replicated set. Open it with `group.collection()`. @throws `bad-option` */
-export function defineSet<K extends Key = string>(
+/**
+ * Defines a replicated set. Reads come from local memory, and writes resolve once a majority has them.
+ *
+ * @example
+ * const banned = shop.collection(defineSet("banned"));
+ * await banned.add("eve");
+ * banned.has("eve"); // true
+ *
+ * @throws `bad-option`
+ */
+export function defineSet<KeyType extends Key = string>(
   name: string,
-  options: KeyOptions<K> = {},
-): CollectionDefinition<ReplicatedSet<K>> {
+  options: KeyOptions<KeyType> = {},
+): CollectionDefinition<ReplicatedSet<KeyType>> {
   const parts = {
     name,
     kind: KIND.set,

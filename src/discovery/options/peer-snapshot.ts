@@ -3,20 +3,21 @@ import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { asList } from "./options.ts";
 
+/** Named values that describe a peer, such as its region. */
 export type Attributes<Value = string> = Readonly<Record<string, Value>>;
 
 /** An immutable snapshot of one node in the network. */
-export type Peer = Readonly<{
-  id: PeerId;
-  addresses: readonly string[];
-  tags: ReadonlySet<string>;
-  attributes: Attributes;
+export type Peer = {
+  readonly id: PeerId;
+  readonly addresses: readonly string[];
+  readonly tags: ReadonlySet<string>;
+  readonly attributes: Attributes;
   /**
    * The round-trip time to the peer: the shortest of a few probes. Undefined until a rule with `maxRttMs` needs it, and
    * 0 for this node.
    */
-  rttMs: number | undefined;
-}>;
+  readonly rttMs: number | undefined;
+};
 
 /**
  * Tests what a peer runs, for use in `where` and `prefer`. Peers advertise only hashes of names, so you can test for a name but not list them. Like tags,

@@ -6,7 +6,7 @@ import { whenAborted } from "./abort.ts";
  * A stream of events for one reader. It buffers events in a bounded queue from the moment it is created, not from the
  * first `next()`. It ends on `break`, on `close`, or when its source closes.
  */
-export interface Subscription<T> extends AsyncIterable<T>, AsyncDisposable {
+export interface Subscription<Value> extends AsyncIterable<Value>, AsyncDisposable {
   /**
    * Ends the subscription and its loop without an error, and drops the events that you have not read yet. You can call
    * it more than once.

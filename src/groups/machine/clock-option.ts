@@ -1,5 +1,6 @@
 import { badOption, kindOf } from "../../env/index.ts";
 
+/** The option that selects a state machine's clock. */
 export interface ClockOption {
   /**
    * Set this to `"wall"` if a command compares the time with a date. By default, the group's clock pauses while all voters are down, and never makes

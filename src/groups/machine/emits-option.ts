@@ -6,6 +6,7 @@ import { abbreviate } from "./signature.ts";
 const NAME_PREFIX = "\0outbox ";
 const SIGNATURE_LIST_BYTES = 40;
 
+/** The options of a state machine whose commands call `emit`. */
 export interface EmitsOptions {
   /**
    * The queues that commands pass to `emit`. Increase `version` when you add one, and never remove one. Commands from before that version emit

@@ -1,4 +1,4 @@
-import { badOption, checkFields, kindOf, mosaikError, nodeEnv, type Options } from "../../env/index.ts";
+import { badOption, checkFields, kindOf, mosaikError, nodeEnv } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import { memoryStorageFactory } from "../memory.ts";
 import type { Storage, StorageFactory } from "../types.ts";
@@ -20,13 +20,14 @@ const METHODS = [
 /** The file that marks a log store as claimed. Since 0.7.0. */
 const CLAIM_FILE = "log-store-1";
 
-export type LogStorageOptions = Options<{
+/** Where `logStorage` keeps the data that is not in the log store. */
+export type LogStorageOptions = {
   /**
    * The directory for votes, snapshots and the checksums of entries, which is created if it is missing. Without it, they
    * stay in memory, so the storage is not durable, and rejects a log store that already has entries.
    */
-  directory: string;
-}>;
+  readonly directory?: string | undefined;
+};
 
 /** Where one group's ledger is kept. */
 interface LedgerPlace {
@@ -42,6 +43,10 @@ const storesInUse = new WeakSet<LogStore>();
 
 /**
  * Turns a `LogStore` into the `storage` option of `join`. Any error from the log store stops the member.
+ *
+ * @example
+ * const storage = logStorage(() => new InMemoryLogStore());
+ * const counter = network.groups.join("visits", { machine, expect: 3, storage });
  *
  * @param open - returns the log store of a group, and may be called again for the same group. Groups cannot share a log
  * @throws `bad-option`

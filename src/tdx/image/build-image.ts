@@ -21,6 +21,7 @@ import { addNode, readExecutable } from "./shared-libraries.ts";
  *
  * @returns `accept` for `tdxValidator`, as in `measurements.json`
  * @throws `bad-option` if a file is missing or unsuitable, such as a kernel without the TDX driver
+ * @experimental
  */
 export async function buildImage(image: ImageOptions): Promise<{ readonly accept: MeasurementRule }> {
   const settings = imageSettings(image);

@@ -1,6 +1,7 @@
 import { posix } from "node:path";
 import { badOption, checkFields, kindOf, type Options } from "../../env/index.ts";
 
+/** The options of `buildImage`. */
 export type ImageOptions = {
   /**
    * The folder of the service, with its `node_modules`. It becomes `/app`, the working directory in the guest.

@@ -8,6 +8,7 @@ import { QuoteVerifier, type TcbStatus } from "./verifier.ts";
 
 const SHARED_MAX = 8;
 
+/** The root of trust for verifying quotes. */
 export type RootOptions = Options<{
   /** The root certificate as PEM, instead of Intel's. For tests. */
   root: string;
@@ -22,6 +23,7 @@ let shared: RecentValues<CollateralSource, RecentValues<string | undefined, Quot
  *
  * @throws `TicketObjection` of `mosaik/tickets`, with the reason. It is undecided if the collateral is at fault
  * @throws `bad-option`
+ * @experimental
  */
 export async function verifyQuote(
   quote: Uint8Array,

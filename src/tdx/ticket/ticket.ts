@@ -25,6 +25,7 @@ const EXPIRES_IN_MS = 3_600_000;
 const EXPIRES_IN_MS_MIN = 10_000;
 const REPORT_DATA_BYTES = 64;
 
+/** How a node gets its own quote. */
 export type QuoteOptions = Options<{
   /** Returns a quote for 64 bytes of report data. Use it for a cloud with its own agent, or in tests. Default: the kernel's configfs-tsm. */
   quote: (reportData: Uint8Array) => Promise<Uint8Array>;
@@ -40,6 +41,7 @@ let kernel: ConfigfsTsm | undefined;
  * Keep the node's key inside the guest, because a host that can read `dataDir` can impersonate the node.
  *
  * @throws `bad-option`. The returned function also rejects with it if it gets no quote, for example outside a TDX guest
+ * @experimental
  */
 export function tdxTicket(
   options: QuoteOptions &
@@ -70,6 +72,7 @@ export function tdxTicket(
  * Returns the registers of this guest, or undefined outside a TDX guest. Pass them as `accept` to admit guests that were started the same way.
  *
  * @throws `bad-option` if this is a guest but it gets no quote, for example because configfs is not mounted
+ * @experimental
  */
 export async function ownMeasurements(options: QuoteOptions = {}): Promise<Measurements | undefined> {
   checkFields(options, "options", ["quote"]);

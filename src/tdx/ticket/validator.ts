@@ -69,6 +69,7 @@ interface TdxPolicy {
  * Ticket times come from the guest's clock, which its host controls. So `maxAgeMs` and `notBefore` catch stale tickets, but do not prove freshness.
  *
  * @throws `bad-option`
+ * @experimental
  */
 export function tdxValidator(
   rule: {

@@ -1,4 +1,4 @@
-// Every example of the manual compiles. Blocks of `ts` and `js` are programs; what is no program has another language, or none.
+// Every example of the manual and the doc comments compiles. In the manual, blocks of `ts` and `js` are programs, and other blocks are ignored.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,10 +6,12 @@ import { it } from "node:test";
 import { LIMITS } from "../../../src/env/index.ts";
 import { ROOT } from "../../support/root.ts";
 import { createProgram, diagnose } from "../house/compiler.ts";
+import { readCommentExamples } from "./comment-examples.ts";
 import { readPages } from "./pages.ts";
 
 it("every example compiles", () => {
-  const virtual: Record<string, string> = {};
+  const virtual: Record<string, string> = readCommentExamples();
+  ok(Object.keys(virtual).length >= 40, "the doc comments have examples");
   for (const [path, text] of readPages()) {
     const blocks = [...text.matchAll(/^```(?:ts|js)\n(.*?)^```$/gms)];
     // Each is a module, whether it exports anything or not.
@@ -28,6 +30,17 @@ it("every example compiles", () => {
   const program = createProgram([], { ...virtual, [planted]: "export const wrong: string = 1;" }, options);
   deepEqual(diagnose(program, paths), []);
   equal(diagnose(program, [planted]).length, 1, "an error would be found");
+});
+
+it("compiler errors print the names of common types", () => {
+  const names = ["ApplyContext", "Deadline", "JobOptions", "NetworkOptions", "Peer", "Message<string>"];
+  const path = "test/compat/types/named.ts";
+  const lines = names.map((name) => `(value: mosaik.${name}): number => value;`);
+  const program = createProgram([], { [path]: `import type * as mosaik from "mosaik";${lines.join("\n")}` });
+  deepEqual(
+    diagnose(program, [path]).map((error) => /Type '(.*?)'/.exec(error)?.[1]),
+    names,
+  );
 });
 
 it("docs/operating/limits.md has the figures of the source", () => {

@@ -49,20 +49,28 @@ function readPublicTypes(program: ts.Program): { text: string; declarations: rea
   const checker = program.getTypeChecker();
   const named = new Set<ts.Declaration>();
   const sections = Object.entries(ENTRIES).map(([name, entry]) => {
-    const path = join(ROOT, "types", entry.replace(/\.ts$/, ".d.ts"));
-    const file = program.getSourceFile(path);
-    const module = file && checker.getSymbolAtLocation(file);
-    ok(module, `${entry} exports something`);
-    const symbols = checker.getExportsOfModule(module).sort((a, b) => compare(a.name, b.name));
-    const texts = symbols.flatMap((symbol) => declarationTexts(checker, symbol, named));
+    const texts = exportsOf(program, entry).flatMap((symbol) => declarationTexts(checker, symbol, named));
     return [`// ── ${name} ──`, ...texts].join("\n");
   });
   sections.push(["// ── named by these ──", ...alsoNamed(checker, named)].join("\n"));
   return { text: `${sections.join("\n\n")}\n`, declarations: [...named] };
 }
 
+function exportsOf(program: ts.Program, entry: string): readonly ts.Symbol[] {
+  const checker = program.getTypeChecker();
+  const path = join(ROOT, "types", entry.replace(/\.ts$/, ".d.ts"));
+  const file = program.getSourceFile(path);
+  const module = file && checker.getSymbolAtLocation(file);
+  ok(module, `${entry} exports something`);
+  return checker.getExportsOfModule(module).sort((a, b) => compare(a.name, b.name));
+}
+
+function targetOf(checker: ts.TypeChecker, symbol: ts.Symbol): ts.Symbol {
+  return symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+}
+
 function declarationTexts(checker: ts.TypeChecker, symbol: ts.Symbol, named: Set<ts.Declaration>): readonly string[] {
-  const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+  const target = targetOf(checker, symbol);
   ok(target.declarations, `${symbol.name} is declared somewhere`);
   return target.declarations.map((declaration) => {
     named.add(declaration);
@@ -76,7 +84,7 @@ function alsoNamed(checker: ts.TypeChecker, named: Set<ts.Declaration>): readonl
   const visit = (node: ts.Node): void => {
     if (ts.isIdentifier(node)) {
       const symbol = checker.getSymbolAtLocation(node);
-      const target = symbol && symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+      const target = symbol && targetOf(checker, symbol);
       for (const declaration of target?.declarations ?? []) {
         if (!isOurs(declaration) || named.has(declaration)) continue;
         named.add(declaration);
@@ -148,6 +156,28 @@ test("every public function and method has a short hover text", () => {
   });
   deepEqual(findings, []);
   equal(publicTypes.text.includes('Conditions<"'), false, "a member of `Conditions` cannot have a hover text");
+});
+
+test("every export has a doc comment", () => {
+  const checker = declared.getTypeChecker();
+  const symbols = Object.values(ENTRIES).flatMap((entry) => exportsOf(declared, entry));
+  const without = symbols.filter((symbol) => targetOf(checker, symbol).getDocumentationComment(checker).length === 0);
+  deepEqual(
+    without.map(({ name }) => name),
+    [],
+  );
+});
+
+test("the type parameters of exported declarations have names", () => {
+  const checker = declared.getTypeChecker();
+  const symbols = Object.values(ENTRIES).flatMap((entry) => exportsOf(declared, entry));
+  const letters = symbols.flatMap((symbol) =>
+    (targetOf(checker, symbol).declarations ?? [])
+      .flatMap((node) => [node, ...callablesIn(checker, node)])
+      .flatMap((node) => ts.getEffectiveTypeParameterDeclarations(node as ts.DeclarationWithTypeParameters))
+      .flatMap(({ name }) => (name.text.length === 1 ? [`${symbol.name}: ${name.text}`] : [])),
+  );
+  deepEqual(letters, []);
 });
 
 test("the public types are those of the snapshot", () => {

@@ -10,7 +10,7 @@ export type JobState = "waiting" | "delayed" | "blocked" | "running" | "done" | 
 export const JOB_STATES = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
 
 /** Identifies a job within a group. */
-export type JobName = Readonly<{ queue: string; id: string }>;
+export type JobName = { readonly queue: string; readonly id: string };
 
 export const NO_JOBS: readonly JobName[] = [];
 
