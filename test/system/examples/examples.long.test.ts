@@ -15,6 +15,20 @@ import { listOrders, logIn, placeOrder, send } from "./stock-client.ts";
 const STOCK = { PORT: "0", COOKIE_SECRET: "test".repeat(8) };
 
 describe("the examples run as they are", () => {
+  it("counter.ts counts up to its limit, and an observer continues from the same state", async (t) => {
+    const address = `127.0.0.1:${await freePort()}`;
+    const voter = spawnProgram("examples/counter.ts", ["--serve"], { MOSAIK_EXPECT: "1", MOSAIK_LISTEN: address });
+    t.after(() => voter.kill("SIGKILL"));
+    const lines: string[] = [];
+    for await (const line of linesOf(voter)) if (lines.push(line) === 4) break;
+    deepEqual(lines, ["one command: 5", "a batch: 6, 8, 11", "rejected: over-limit", "the voter reads 11"]);
+
+    const env = { MOSAIK_EXPECT: "1", MOSAIK_BOOTSTRAP: address };
+    const { exitCode, stdout, stderr } = await endOf(spawnProgram("examples/counter.ts", ["--observer"], env));
+    equal(exitCode, 0, stderr);
+    equal(stdout, "one command: 16\na batch: 17, 19, 22\nrejected: over-limit\nthe observer reads 22\n");
+  });
+
   it("order-book.ts streams each fill once, also after a restart and with a second member", async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-order-book-"));
     t.after(() => rmSync(folder, { recursive: true, force: true }));

@@ -10,7 +10,7 @@ import { checkMachine, localMachine } from "../../../src/testing/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
-const DEFINITION = /const (\w+) = define(?:State)?Machine\b/;
+const DEFINITION = /const (\w+) = define(?:State|Class)?Machine\b/;
 
 const orderOf = (n: number) => ({
   id: `${n}`,
@@ -21,6 +21,7 @@ const orderOf = (n: number) => ({
 
 /** Makes a command from a number. Where commands have no results, `query` shows the state. */
 const WORKLOADS: Record<string, { command(n: number): unknown; query?: string; runs?: number }> = {
+  "counter.ts": { command: (n) => ({ add: n % 3 }) },
   // Some orders are sent again after the backup.
   "exchange/matcher.ts": { command: (n) => ({ place: orderOf(n % 30) }) },
   "http-service.ts": { command: () => "add" },
