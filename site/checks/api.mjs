@@ -100,9 +100,9 @@ test("the API page of a type shows all of its members", () => {
 test("the API pages have parameters, the comments of options, and whole sentences", () => {
   for (const [page, text] of [
     ["interfaces/Queue", "follow(list: ReplicatedList"],
-    ["interfaces/ReplicatedMap", "get(key: K): V | undefined"],
+    ["interfaces/ReplicatedMap", "get(key: Key): Value | undefined"],
     ["interfaces/ReplicatedMap", "Can be stale on a member"],
-    ["interfaces/ReplicatedMap", "entry(key: K): MapEntry"],
+    ["interfaces/ReplicatedMap", "entry(key: Key): MapEntry"],
     ["interfaces/Collections", "Default: 64 MiB"],
     ["interfaces/Services", "the maximum number of running calls"],
     ["functions/defineService", "idempotent?"],
