@@ -1,5 +1,5 @@
 import type { JobState, Queue } from "../collections/index.ts";
-import { badOption, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
+import { badOption, checkBoolean, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
 import {
   BoardJob,
   type BoardQueue,
@@ -65,7 +65,7 @@ export function bullBoardAdapter<Adapter extends object, Value>(
     throw badOption("queue", `must be a queue from \`group.collection(defineQueue(name))\`, got ${kindOf(queue)}`);
   checkFields(options, "options", ["readOnly", "nameOf"], { readOnlyMode: "use `readOnly`" });
   const { readOnly = false, nameOf } = options;
-  if (typeof readOnly !== "boolean") throw badOption("readOnly", `must be a boolean, got ${kindOf(readOnly)}`);
+  checkBoolean("readOnly", readOnly);
   if (nameOf !== undefined && typeof nameOf !== "function")
     throw badOption("nameOf", `must be a function, got ${kindOf(nameOf)}`);
   const Constructor = Base as unknown as new (type: string, options: object) => Adapter;

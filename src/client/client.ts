@@ -21,7 +21,7 @@ export function openClient(
   if (!isObject(options as unknown)) throw badOption("options", "must be an object: write `connect(url, { token })`");
   checkOptions(options, { token: true, timeoutMs: TIMEOUT_MS, consistency: true, fetch: "function" });
   if (![undefined, "strong", "weak"].includes(options.consistency))
-    throw badOption("consistency", "must be strong or weak");
+    throw badOption("consistency", `must be "strong" or "weak", got "${String(options.consistency)}"`);
   const gateways = new Gateways(env, url, options.token, options.fetch ?? (defaultFetch as Fetch));
   const connection = new ClientConnection(env, gateways, options);
   let onClosed: (value?: undefined) => void;

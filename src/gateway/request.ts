@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
-import { callHashOf, countOf, isCall, type RemoteCall, SESSION, withoutNulls } from "../collections/remote/index.ts";
-import { badOption, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
+import { callHashOf, isCall, type RemoteCall, SESSION, withoutNulls } from "../collections/remote/index.ts";
+import { badOption, checkFields, checkInteger, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
 import { hasInexactNumber, untagged } from "../typed-json/index.ts";
 import { HashFloodGuard, SMALL_TABLE_KEYS_MAX } from "../wire/index.ts";
 
@@ -78,12 +78,12 @@ export function parseRequest(body: Buffer): RemoteRequest {
     calls: sent.map(untaggedCall),
     watch: watch === undefined ? undefined : watchOf(watch),
     session: execute?.[1] ?? name,
-    seq: seq === undefined ? undefined : countOf("seq", seq, 1, LIMITS.remoteNumberMax),
-    executeSeq: execute === null ? undefined : countOf("session", Number(execute[2]), 1, LIMITS.remoteNumberMax),
-    timeoutMs: countOf("timeoutMs", roundedUp(timeoutMs), 1, LIMITS.remoteTimeoutMsMax),
+    seq: seq === undefined ? undefined : checkInteger("seq", seq, 1, LIMITS.remoteNumberMax),
+    executeSeq: execute === null ? undefined : checkInteger("session", Number(execute[2]), 1, LIMITS.remoteNumberMax),
+    timeoutMs: checkInteger("timeoutMs", roundedUp(timeoutMs), 1, LIMITS.remoteTimeoutMsMax),
     isWeak: consistency === "weak",
-    atLeast: countOf("atLeast", atLeast, 0),
-    sentAt: sentAt === undefined ? undefined : countOf("sentAt", roundedUp(sentAt), 0),
+    atLeast: checkInteger("atLeast", atLeast, 0),
+    sentAt: sentAt === undefined ? undefined : checkInteger("sentAt", roundedUp(sentAt), 0),
     history,
   };
 }

@@ -1,5 +1,5 @@
 import { type AdmissionRule, checkRule, type PeerCount } from "../discovery/index.ts";
-import { badOption, parseNumber } from "../env/index.ts";
+import { badOption, checkInteger, parseNumber } from "../env/index.ts";
 
 /** The fields of an `AdmissionRule`. */
 export const RULE_FIELDS = ["tags", "maxRttMs", "where", "ticket"];
@@ -8,10 +8,7 @@ export const COUNT_FIELDS = ["tags", "maxRttMs", "where", "minimumOf"];
 
 /** @throws `bad-option` */
 export function checkCount(option: string, given: unknown, otherwise: number, max: number): number {
-  if (given === undefined) return otherwise;
-  const value = parseNumber(given);
-  if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= max) return value as number;
-  throw badOption(option, `must be a whole number from 1 to ${max}`);
+  return given === undefined ? otherwise : checkInteger(option, parseNumber(given), 1, max);
 }
 
 /** @throws `bad-option` */

@@ -1,4 +1,4 @@
-import { badOption, checkFields, checkName, kindOf, type Options } from "../env/index.ts";
+import { badOption, checkBoolean, checkFields, checkName, kindOf, type Options } from "../env/index.ts";
 import type { Schema } from "../wire/index.ts";
 import type { ServiceDefinition } from "./types.ts";
 
@@ -48,8 +48,7 @@ export function defineService<Request, Reply = void, In = Request, ReplyIn = Rep
       throw badOption(option, `must be a Standard Schema, got ${kindOf(schema)}`);
     }
   }
-  if (typeof idempotent !== "boolean")
-    throw badOption("idempotent", `must be true or false, got ${kindOf(idempotent)}`);
+  checkBoolean("idempotent", idempotent);
   const runtime: ServiceRuntime = { name, request, reply, idempotent };
   return Object.freeze(Object.defineProperty({ name }, RUNTIME, { value: runtime }));
 }

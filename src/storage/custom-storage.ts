@@ -1,4 +1,4 @@
-import { kindOf } from "../env/index.ts";
+import { isCount, kindOf } from "../env/index.ts";
 import { hash, UniqueId } from "../identity/index.ts";
 import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
 import { type CustomStoreCalls, recordEnd, untilFree } from "./custom-store-calls.ts";
@@ -290,10 +290,6 @@ function lacks(...methods: readonly string[]): Check {
 
 function has(value: unknown, name: string, check: (field: unknown) => boolean): boolean {
   return typeof value === "object" && value !== null && check(Reflect.get(value, name));
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 /** Shorter ids could collide. */

@@ -4,6 +4,7 @@ import {
   type AnyMachine,
   type CommandOf,
   type CommandOutcome,
+  copyIfPossible,
   copyOf,
   PlainStateBuilder,
   type QueryOf,
@@ -309,14 +310,6 @@ function resultOf(outcome: CommandOutcome): unknown {
   if (outcome.type === "rejected")
     return { rejected: outcome.rejection.reason, data: copyIfPossible(outcome.rejection.data) };
   return outcome.type === "applied" ? outcome.result : undefined;
-}
-
-function copyIfPossible(value: unknown): unknown {
-  try {
-    return copyOf(value);
-  } catch {
-    return value;
-  }
 }
 
 /** Waits until the clock advances, so that a state machine that reads the system clock sees a different time on the second copy. */

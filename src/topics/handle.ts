@@ -3,6 +3,7 @@ import {
   badOption,
   bindMethods,
   Closer,
+  checkBoolean,
   checkFields,
   checkName,
   checkOptions,
@@ -102,8 +103,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
     const selector = selectorOf(channel);
     checkOptions(options, [...DEADLINE, "maxQueued", "lossNotices"], STRICT);
     const { signal, timeoutMs, lossNotices = false } = options;
-    if (typeof lossNotices !== "boolean")
-      throw badOption("lossNotices", `must be true or false, got ${kindOf(lossNotices)}`);
+    checkBoolean("lossNotices", lossNotices);
     const maxQueued = checkCount("maxQueued", options.maxQueued, LIMITS.streamQueuedMax, QUEUED_MAX);
     this.#assertUsable(signal);
     this.#warnOfWildcard(selector);

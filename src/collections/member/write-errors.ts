@@ -1,5 +1,5 @@
-import { attributeToCaller, belongsToCall } from "../../env/index.ts";
-import { extendMessage, nameCollection } from "../values.ts";
+import { attributeToCaller, belongsToCall, extendMessage } from "../../env/index.ts";
+import { nameCollection } from "../values.ts";
 import type { Request } from "./access-types.ts";
 
 /**

@@ -3,7 +3,6 @@
  * the steps that write. Nothing here knows HTTP or JSON. See docs/internals/gateway.md.
  */
 
-export { countOf } from "../queue/options.ts";
 export type { WatchType } from "../remote-methods.ts";
 export { SESSION } from "../state/index.ts";
 export {

@@ -1,5 +1,5 @@
-import { badOption, LIMITS } from "../../env/index.ts";
-import { countOf, textOf } from "../queue/options.ts";
+import { badOption, checkInteger, LIMITS } from "../../env/index.ts";
+import { textOf } from "../queue/options.ts";
 
 /** Names one attempt. It is not secret: the gateway checks that the attempt belongs to a worker of the caller's grant. */
 export interface JobLease {
@@ -23,8 +23,8 @@ export function decodeJobLease(text: unknown): JobLease {
     return {
       history: textOf("history", history),
       worker: workerNameOf(worker),
-      token: countOf("token", token, 1),
-      index: countOf("index", index, 0),
+      token: checkInteger("token", token, 1),
+      index: checkInteger("index", index, 0),
       id: textOf("id", id),
     };
   } catch {

@@ -1,8 +1,7 @@
-import { badOption, checkFields, LIMITS, wrongCall } from "../../env/index.ts";
+import { badOption, checkFields, checkInteger, LIMITS, wrongCall } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
 import type { LockRequest } from "../member/lock-claim.ts";
 import { asIs } from "../member/write-helpers.ts";
-import { countOf } from "../queue/options.ts";
 import {
   acquireLock,
   type CollectionsState,
@@ -116,7 +115,7 @@ export class RemoteLocks {
     if (session === undefined) throw wrongCall("session", "a lock belongs to a session: add `session` to the request");
     const request = lockRequestOf(key, leaseMs as number | undefined);
     checkRemoteLease(request.leaseMs);
-    return { ...request, session, number: countOf("claim", claim, 1, LIMITS.remoteNumberMax) };
+    return { ...request, session, number: checkInteger("claim", claim, 1, LIMITS.remoteNumberMax) };
   }
 
   /** The fencing token, 0 if the claim is queued, or false if the group does not have it. */

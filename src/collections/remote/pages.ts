@@ -1,6 +1,5 @@
-import { LIMITS } from "../../env/index.ts";
+import { checkInteger, LIMITS } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
-import { countOf } from "../queue/options.ts";
 import type { PageMethod } from "../remote-methods.ts";
 import { KeyedCollection } from "../state/index.ts";
 import { prefixFilterOf } from "../views/scan.ts";
@@ -21,7 +20,7 @@ export function planPage(
   const max = LIMITS.remotePageItemsMax;
   const { offset = 0, limit = max, prefix, ...options } = optionsOf(call, arity, ["offset", "limit", ...known]);
   const isWanted = prefixFilterOf(prefix);
-  let [toSkip, left] = [countOf("offset", offset, 0), countOf("limit", limit, 1, max)];
+  let [toSkip, left] = [checkInteger("offset", offset, 0), checkInteger("limit", limit, 1, max)];
   function* open(): Page {
     for (const row of rows(source, ...([...call.slice(2, 2 + arity), options] as never[]))) {
       if (isWanted?.((row as { key: Key }).key) === false || toSkip-- > 0) yield undefined;

@@ -1,9 +1,8 @@
-import { badOption, kindOf, LIMITS } from "../../env/index.ts";
+import { badOption, checkInteger, kindOf, LIMITS } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import type { Request } from "../member/access-types.ts";
 import { TransactionDraft } from "../member/transaction-draft.ts";
 import { asIs, encodedBytesMax } from "../member/write-helpers.ts";
-import { countOf } from "../queue/options.ts";
 import { OPERATION_TYPES, type Operation, type Precondition } from "../state/index.ts";
 import type { AddJob } from "../state/queue/index.ts";
 import {
@@ -118,7 +117,7 @@ export class RemoteWrites {
     if (!Array.isArray(check) || check.length !== 3)
       throw badOption("checks", "must hold checks of the form `[collection, key, position]`");
     const exposed = this.#find(caller, "read", check[0]);
-    const position = countOf("position", check[2], 0);
+    const position = checkInteger("position", check[2], 0);
     const found = exposed.locate(check[1]);
     return {
       precondition: { type: "key", collection: exposed.name, key: found.key, position },

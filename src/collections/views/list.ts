@@ -1,5 +1,6 @@
 import {
   badOption,
+  checkInteger,
   DEADLINE,
   type Deadline,
   kindOf,
@@ -134,9 +135,7 @@ export function defineList<Value, In = Value>(
   options: ValueOptions<Value, In> & Options<{ maxLength: number }> = {},
 ): CollectionDefinition<ReplicatedList<Value, In>> {
   const { maxLength } = options;
-  if (maxLength !== undefined && !(Number.isSafeInteger(maxLength) && maxLength >= 1)) {
-    throw badOption("maxLength", `must be an integer of at least 1, got ${kindOf(maxLength)}`);
-  }
+  if (maxLength !== undefined) checkInteger("maxLength", maxLength, 1);
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, values, lengthMax: maxLength ?? 0 };
   return defineCollection(name, {

@@ -1,6 +1,7 @@
 import {
   allowUnhandled,
   badOption,
+  checkInteger,
   DEADLOCK,
   type Deadline,
   kindOf,
@@ -89,9 +90,7 @@ export function defineLocks<KeyType extends Key = string>(
   options: KeyOptions<KeyType> & Options<{ permits: number }> = {},
 ): CollectionDefinition<Locks<KeyType>> {
   const { keys, permits = 1 } = options;
-  if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
-    throw badOption("permits", `must be a whole number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
-  }
+  checkInteger("permits", permits, 1, LIMITS.lockPermitsMax);
   const lockRequestOf = (key: unknown, givenMs?: number): LockRequest => {
     const leaseMs = leaseMsOf(givenMs ?? LEASE_MS);
     return { collection: name, key: parseKey(name, keys, key as KeyType), leaseMs, permits };

@@ -1,4 +1,4 @@
-import { badOption, kindOf } from "../../env/index.ts";
+import { checkBoolean } from "../../env/index.ts";
 
 /** Marks the end of a watch's initial entries. Together, the events before it show the collection as of `position`. */
 export type Synced = { readonly type: "synced"; readonly position: number };
@@ -15,8 +15,7 @@ export type SyncedOption = {
 /** @throws `bad-option` */
 export function wantsSynced(options: object): boolean {
   const synced: unknown = (options as Partial<SyncedOption>).synced ?? false;
-  if (typeof synced === "boolean") return synced;
-  throw badOption("synced", `must be a boolean, got ${kindOf(synced)}`);
+  return checkBoolean("synced", synced);
 }
 
 export function syncedAt(position = 0): Synced {

@@ -58,6 +58,23 @@ export function parseNumber(value: unknown): unknown {
   return typeof value === "string" && /^\s*\d+(\.\d+)?\s*$/.test(value) ? Number(value) : value;
 }
 
+/** @throws `bad-option` */
+export function checkBoolean(option: string, value: unknown): boolean {
+  if (typeof value === "boolean") return value;
+  throw badOption(option, `must be true or false, got ${kindOf(value)}`);
+}
+
+/** Accepts no string. For an option that may come from the environment, call `parseNumber` first. @throws `bad-option` */
+export function checkInteger(option: string, value: unknown, min: number, max = Number.MAX_SAFE_INTEGER): number {
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+  throw badOption(option, `must be an integer ${range}, got ${kindOf(value)}`);
+}
+
+export function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
 /** Validates a `timeoutMs` option. @throws `bad-option` */
 export function checkTimeout(given: unknown): number {
   const timeoutMs = parseNumber(given);

@@ -1,4 +1,4 @@
-import { isError, MosaikError } from "../errors.ts";
+import { extendMessage, isError, MosaikError } from "../errors.ts";
 
 /**
  * Explains why a wait timed out by setting the error's `cause`, unless it has one. The error itself must remain the
@@ -13,4 +13,6 @@ export function explainTimeout(error: unknown, why: () => MosaikError | undefine
   const cause = why();
   if (cause === undefined) return;
   Object.defineProperty(error, "cause", { value: cause, configurable: true, writable: true });
+  // Many logs show only the message. A `TimeoutError` belongs to the application, so its message stays.
+  if (MosaikError.is(error)) extendMessage(error, `: ${cause.message.replace(` (${cause.code})`, "")}`);
 }

@@ -1,7 +1,9 @@
 import {
   badOption,
+  checkBoolean,
   checkExpect,
   checkFields,
+  checkInteger,
   checkSpelling,
   expectRule,
   kindOf,
@@ -112,24 +114,18 @@ export function timingOf({ tuning, ...options }: OpenOptions & { readonly leader
 }
 
 function spreadLeadersOf(given: unknown = true): boolean {
-  if (typeof given === "boolean") return given;
-  throw badOption("tuning.spreadLeaders", `must be true or false, got ${kindOf(given)}`);
+  return checkBoolean("tuning.spreadLeaders", given);
 }
 
 export function maxVotersOf(given: unknown): number {
   if (given === undefined) return LIMITS.votersMax;
-  const maxVoters = parseNumber(given);
-  if (Number.isInteger(maxVoters) && (maxVoters as number) >= 1 && (maxVoters as number) <= LIMITS.votersMax)
-    return maxVoters as number;
-  throw badOption("maxVoters", `must be an integer from 1 to ${LIMITS.votersMax}, got ${kindOf(maxVoters)}`);
+  return checkInteger("maxVoters", parseNumber(given), 1, LIMITS.votersMax);
 }
 
 export function snapshotEveryOf({ tuning }: OpenOptions): number | undefined {
   const given = tuning?.snapshotEveryEntries ?? undefined;
   if (given === undefined) return undefined;
-  const every = parseNumber(given);
-  if (Number.isInteger(every) && (every as number) >= 8 && (every as number) <= 100_000_000) return every as number;
-  throw badOption("tuning.snapshotEveryEntries", `must be an integer from 8 to 100000000, got ${kindOf(every)}`);
+  return checkInteger("tuning.snapshotEveryEntries", parseNumber(given), 8, 100_000_000);
 }
 
 export function autoRecoverOf(given: unknown, storage: StorageFactory): boolean {

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { badOption, checkFields, kindOf, type Options } from "../../env/index.ts";
+import { badOption, checkFields, checkInteger, kindOf, type Options } from "../../env/index.ts";
 
 /** The options of `buildImage`. */
 export type ImageOptions = {
@@ -157,9 +157,4 @@ function checkText(option: string, value: unknown): void {
       option,
       `must be at most ${TEXT_BYTES_MAX} bytes, got ${Buffer.byteLength(value)}: put it in a file`,
     );
-}
-
-function checkInteger(option: string, value: number, min: number, max: number): void {
-  if (!Number.isInteger(value) || value < min || value > max)
-    throw badOption(option, `must be an integer from ${min} to ${max}, got ${kindOf(value)}`);
 }

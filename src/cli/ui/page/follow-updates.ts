@@ -25,7 +25,7 @@ export function takeToken(): void {
 }
 
 /**
- * Calls `tell` with each status, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
+ * Calls `emit` with each status, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
  *
  * @returns a function that ends it
  */

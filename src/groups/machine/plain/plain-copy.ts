@@ -188,3 +188,12 @@ function holdsObjects(record: Readonly<Record<string, unknown>>): boolean {
   for (const key in record) if (isObject(record[key])) return true;
   return false;
 }
+
+/** Copies a value. If reading it throws, as a getter may, it is returned as is, so that the error reaches the caller instead of the replica. */
+export function copyIfPossible<T>(value: T): T {
+  try {
+    return copyOf(value);
+  } catch {
+    return value;
+  }
+}
