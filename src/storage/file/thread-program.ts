@@ -37,6 +37,8 @@ export interface ThreadData {
 /**
  * A text, so that it needs no separate file and no compiler or bundler changes it. The thread never returns to its
  * event loop, because waiting on shared memory takes fewer system calls and less CPU time than messages do.
+ *
+ * `thread-program.long.test.ts` runs the type checker and the linter on it.
  */
 export const THREAD_PROGRAM = `
 const fs = require("node:fs");
@@ -45,8 +47,10 @@ const words = new Int32Array(memory, 0, ${WORDS});
 const states = new Int32Array(memory, ${WORDS * 4}, offsets.length - 1);
 const all = Buffer.from(memory);
 const nowMs = () => process.uptime() * 1000;
+/** @param {import("node:fs").Stats} stats */
 const statsOf = ({ dev, ino, nlink, size }) => ({ dev, ino, nlink, size });
 
+/** @param {[string, ...any[]]} job @param {number} from @param {number} length */
 function call([name, first, second, third], from, length) {
   let at = 0;
   switch (name) {
@@ -68,10 +72,11 @@ function call([name, first, second, third], from, length) {
         throw error;
       }
     default:
-      return fs[name + "Sync"](first, second, third);
+      return Reflect.get(fs, \`\${name}Sync\`)(first, second, third);
   }
 }
 
+/** @param {number} head @param {number} end */
 function run(head, end) {
   const from = head + ${SLOT_HEAD_BYTES};
   const length = all.readInt32LE(head);
