@@ -24,6 +24,17 @@ export interface PackedCallers {
  *
  * A pack exists only in this process. Each call is still a batch with its own number, so the leader, the log and receipts cannot tell it from any other.
  * Unless its calls are simply applied in order, the proposer splits it into ordinary submissions.
+ *
+ * That is why the proposer has two paths. A `Submission` can have its own signal, deadline and receipt, at the cost of several objects per call. A pack
+ * handles only the common case, and leaves timeouts, rejections and ended sessions to the other path.
+ *
+ * Here three calls were sent as the batches 7 to 9, and the first is applied, so `number` is 8 and `size` is 2:
+ *
+ * ```text
+ * #bytes     | 1 | command a | 1 | command b | 1 | command c |
+ * #offsets   ^0              ^1              ^2              ^3
+ *                            ^ #appliedCount
+ * ```
  */
 export class CallPack {
   readonly callers: PackedCallers;

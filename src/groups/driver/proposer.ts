@@ -1,4 +1,4 @@
-import { LIMITS, LinkedList, type ListNode, type MosaikError, type Receipt } from "../../env/index.ts";
+import { assert, LIMITS, LinkedList, type ListNode, type MosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import { bytesOf, type CommandBatch, type NumberedBatch } from "../log/batch-codec.ts";
@@ -198,6 +198,8 @@ export class Proposer {
 
   /** Accepts the call that was just added to this pack, which is new or still open. Check `acceptsPacked` first. */
   enqueuePacked(pack: CallPack, bytes: number): void {
+    assert(pack.number === 0, "a call cannot join a pack that was sent");
+    assert(this.pending < LIMITS.windowEntriesMax, "a packed call must fit into the window");
     this.#bytes += bytes;
     if (pack === this.#openPack) {
       this.#packedCount++;
@@ -240,7 +242,8 @@ export class Proposer {
       }
       return;
     }
-    while (!this.#route.isFull) {
+    // If this node leads, `send` may end the session.
+    while (this.#session !== undefined && !this.#route.isFull) {
       const batches = this.#nextFrame();
       if (batches.length === 0) return;
       if (!this.#route.send(this.#session, batches)) return;
@@ -250,6 +253,7 @@ export class Proposer {
   /** Called when this node's replica has applied the opening of a session. */
   onSession(key: string, session: Index): void {
     if (key !== this.#key || this.#session !== undefined) return;
+    assert(this.#sent.next === 1, "a session cannot start before the batches of the previous one are settled");
     this.#session = session;
     this.#wantsSession = false;
     this.pump();
@@ -526,6 +530,7 @@ export class Proposer {
           }
         }
         this.#assignNumber(operation);
+        assert(operation.number === batch.number, "a batch must be sent with the next number of its session");
       }
       batches.push(batch);
       bytes += bytesOf(batch) + 8;
@@ -560,7 +565,8 @@ export class Proposer {
 
   #assignNumber(operation: Proposed): void {
     if (this.#sent.size === 0) this.#progressUs = this.#nowUs();
-    this.#removeFromWaiting(operation);
+    const wasWaiting = this.#removeFromWaiting(operation);
+    assert(wasWaiting, "only a waiting call can get a number");
     operation.number = this.#sent.add(operation);
     if (!(operation instanceof CallPack)) return;
     this.#packedCount -= operation.size - 1;
@@ -569,6 +575,7 @@ export class Proposer {
 
   /** Fails an unsent call, because some members cannot apply it or this node may not write. */
   #rejectUnsentCall(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
+    assert(operation.number === 0, "a call that was sent cannot fail as not applied");
     this.#removeFromWaiting(operation);
     this.#bytes -= operation.bytes;
     operation.isAbandoned = true;
@@ -581,6 +588,7 @@ export class Proposer {
     if (operation.number === 0 && typeof support === "object") return this.#rejectUnsentCall(operation, support);
     operation.isAbandoned = true;
     if (this.#removeFromWaiting(operation)) {
+      assert(operation.number === 0, "a waiting call cannot be in a session");
       this.#bytes -= operation.bytes;
       const { values } = operation.call;
       const path = cause === undefined ? this.#route?.noRoomAt : undefined;
@@ -595,7 +603,8 @@ export class Proposer {
   }
 
   #makeReceipt({ number, call }: ProposedBatch): Receipt {
-    return encodeReceipt({ key: this.#key, session: this.#session ?? 0, number, count: call.batch.count });
+    assert(this.#session !== undefined && number > 0, "only a call that was sent has a receipt");
+    return encodeReceipt({ key: this.#key, session: this.#session, number, count: call.batch.count });
   }
 }
 

@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { assert, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
@@ -330,6 +330,7 @@ export class LeaderAppender {
     for (const { session, batches } of this.#queue.take(this.#appendableBytes)) {
       const number = (this.#sessions.lastOf(session) ?? Number.NaN) + 1;
       if (batches[0]?.number !== number) continue;
+      assert(batches.at(-1)?.number === number + batches.length - 1, "the queued batches of a session have no gaps");
       const data = encodeRun({ session, number, timeMs, batches }, this.#arena);
       this.#uncommitted.push({ index: firstIndex + drafts.length, bytes: data.length });
       this.#uncommittedBytes += data.length;
