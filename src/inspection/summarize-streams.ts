@@ -5,7 +5,7 @@ export interface StreamSummary {
   /** Names of the nodes that produce it, and of those that consume it. */
   readonly producers: readonly string[];
   readonly consumers: readonly string[];
-  /** Values sent, once for each consumer, and values that consumers missed. By the producers that answered. */
+  /** Values sent, once for each consumer, and values that consumers missed. Only a consumer knows of those that it could not read. */
   readonly sent: number;
   readonly missed: number;
   /** The slowest ones first, at most 256. There may be more. */
@@ -49,13 +49,14 @@ export function summarizeStreams(
     .map(([name, { producers, consumers }]) => {
       const links = linksOf(producers, consumers);
       const namesOf = (ids: readonly string[]): readonly string[] => [...new Set(ids)].map(nameOf).sort();
-      const sum = (field: "values" | "missed"): number => producers.reduce((all, { stream }) => all + stream[field], 0);
+      const sum = (ends: readonly NodeStreamReport[], field: "values" | "missed"): number =>
+        ends.reduce((all, { stream }) => all + stream[field], 0);
       return {
         name,
         producers: namesOf([...producers.map(({ by }) => by), ...links.map(({ producer }) => producer)]),
         consumers: namesOf([...consumers.map(({ by }) => by), ...links.map(({ consumer }) => consumer)]),
-        sent: sum("values"),
-        missed: sum("missed"),
+        sent: sum(producers, "values"),
+        missed: Math.max(sum(producers, "missed"), sum(consumers, "missed")),
         links: links
           .sort((a, b) => (a.share ?? 1) - (b.share ?? 1) || b.queued - a.queued)
           .slice(0, LINKS_MAX)
@@ -64,12 +65,14 @@ export function summarizeStreams(
     });
 }
 
-/** The links, with the ids of both ends. Only producers know the queue length, so a consumer's report is used only if the producer did not answer. */
+/** The links, with the ids of both ends. Only producers know the queue length, so a consumer's report can only raise their `missed`. */
 function linksOf(producers: readonly NodeStreamReport[], consumers: readonly NodeStreamReport[]): StreamLinkSummary[] {
   const links = new Map<string, StreamLinkSummary>();
   const add = (producer: string, consumer: string, { values, missed, queued, share }: StreamPeerReport): void => {
     const key = `${producer} ${consumer}`;
-    if (!links.has(key))
+    const known = links.get(key);
+    if (known !== undefined) links.set(key, { ...known, missed: Math.max(known.missed, missed) });
+    else
       links.set(key, { producer, consumer, consumerId: consumer, sent: values, missed, queued, share: share ?? null });
   };
   for (const { by, stream } of producers) for (const peer of stream.peers) add(by, peer.id, peer);
