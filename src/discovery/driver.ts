@@ -203,8 +203,8 @@ export class DiscoveryDriver implements LinkTableOwner {
     const before = local.entry;
     this.#gossipRunner.changeLocal(change);
     if (isSameContent(before, local.entry)) return;
-    // No rule can see the consumers, so they are no reason to redial the peers that have rejected this node.
-    if (change.consumers !== undefined) return;
+    // No rule can see these sections, so they are no reason to redial the peers that have rejected this node.
+    if (change.consumers !== undefined || change.passiveGroups !== undefined) return;
     onSelfChange();
     if (change.tickets !== undefined) this.retryRefused();
     if (change.relays !== undefined) this.#reachability.report();

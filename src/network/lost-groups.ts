@@ -1,6 +1,6 @@
 import { type DirectoryChange, type DiscoveryService, describePeer, type PeerEntry } from "../discovery/index.ts";
 import type { Clock, ProblemReporter } from "../env/index.ts";
-import { observersOf } from "../groups/index.ts";
+import { type JoinedMember, observersOf } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 
 /** A group that was retired without a graceful shutdown looks like an outage, so the report has to expire. */
@@ -26,12 +26,13 @@ export class LostGroups {
   readonly #discovery: DiscoveryService;
   readonly #problems: ProblemReporter;
   readonly #lost = new Map<UniqueId, LostGroup>();
-  /** The advertised ids, the most recent last. Observers advertise an id that looks like a group's, and only the group's own id identifies it. */
+  /** The advertised ids, the most recent last. Without `passiveGroups`, only a group's own id identifies the one that its observers advertise. */
   readonly #seen = new Map<UniqueId, { readonly observers: UniqueId }>();
   /** The unreachable peers of the previous check. Each failure counts once, because the group may have shut down gracefully since. */
   #counted: ReadonlySet<PeerId> = new Set();
   /** The peers that discovery has dropped as unreachable since the previous check. */
   readonly #dropped: PeerEntry[] = [];
+  #passive: readonly UniqueId[] = [];
 
   constructor(clock: Clock, discovery: DiscoveryService, problems: ProblemReporter) {
     this.#clock = clock;
@@ -40,6 +41,16 @@ export class LostGroups {
     const { directory } = discovery;
     directory.onChange((change) => this.#onPeerChange(change));
     directory.onSelfChange(() => this.#recordGroupsOf(directory.self));
+  }
+
+  /** Called once per second. Without this, a script that is killed while it waits for a mistyped group would look like that group's last member. */
+  advertisePassiveGroups(members: readonly JoinedMember[]): void {
+    const active = new Set(members.filter(({ member }) => member.incarnation !== undefined).map(({ id }) => id));
+    // An observer advertises a different id, so it is never active.
+    const passive = this.#discovery.directory.self.groups.filter((group) => !active.has(group));
+    if (passive.length === this.#passive.length && passive.every((group, at) => group === this.#passive[at])) return;
+    this.#passive = passive;
+    this.#discovery.advertisePassiveGroups(passive);
   }
 
   /** Called once per second. */
@@ -53,7 +64,7 @@ export class LostGroups {
     const nowMs = this.#clock.monotonicMs();
     const exempt = this.#exemptIds();
     for (const lastMember of failed) {
-      for (const group of lastMember.groups)
+      for (const group of lastMember.groups.filter((id) => !lastMember.passiveGroups?.includes(id)))
         if (!exempt.has(group) && this.#lost.size < LOST_MAX) this.#lost.set(group, { lastMember, sinceMs: nowMs });
     }
     for (const [group, { lastMember, sinceMs }] of this.#lost) {

@@ -216,6 +216,18 @@ test("consumers are in section 5, and an entry without them keeps its bytes", ()
   assert.deepEqual(local.signed.bytes, withSections([]));
 });
 
+test("passive groups are in section 6, which is dropped from an entry that needs its space", () => {
+  const entry = entryOf(1, { passiveGroups: [id("book")] });
+  const section = (more: string): Uint8Array => withSections([[6, Buffer.from(`01${id("book")}${more}`, "hex")]]);
+  assert.deepEqual(encodeEntry(entry), section(""));
+  for (const more of ["", "0707"]) assert.deepEqual(decodeEntry(section(more), NETWORK), entry);
+
+  const groups = Array.from({ length: LIMITS.entryGroupsMax }, (_, i) => id(`group ${i}`));
+  const content = { groups, passiveGroups: groups };
+  const full = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content }).entry;
+  assert.deepEqual([full.groups.length, full.passiveGroups], [groups.length, undefined]);
+});
+
 test("consumers are dropped from an entry that needs their space", () => {
   const streams = Array.from({ length: LIMITS.entryStreamsMax }, (_, i) => id(`stream ${i}`));
   const consumers = streams.map((stream) => ({ stream, count: 1 }));

@@ -35,6 +35,8 @@ const SECTION_IS_RELAY = 3;
 const SECTION_RELAYS = 4;
 /** Since 0.9.0. The section with the ids of the streams that the node consumes, then the number of consumers of each. Later versions may append fields. */
 const SECTION_CONSUMERS = 5;
+/** Since 0.9.0. The section with the ids of `passiveGroups`. Later versions may append fields to the list. */
+const SECTION_PASSIVE_GROUPS = 6;
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
@@ -126,6 +128,7 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
     for (const { count } of entry.consumers) section.varint(count);
     sections.push([SECTION_CONSUMERS, section]);
   }
+  if (entry.passiveGroups !== undefined) sections.push([SECTION_PASSIVE_GROUPS, sectionOfIds(entry.passiveGroups)]);
   writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
   return writer.finish();
 }
@@ -161,6 +164,7 @@ export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
     ...(sections.has(SECTION_IS_RELAY) ? { isRelay: true } : {}),
     ...readRelays(sections.get(SECTION_RELAYS)),
     ...readConsumers(sections.get(SECTION_CONSUMERS)),
+    ...readPassiveGroups(sections.get(SECTION_PASSIVE_GROUPS)),
   };
 }
 
@@ -257,6 +261,10 @@ function readConsumers(section: Uint8Array | undefined): Pick<PeerEntry, "consum
   if (section === undefined) return {};
   const reader = new ByteReader(section);
   return { consumers: readIds(reader, LIMITS.entryStreamsMax).map((stream) => ({ stream, count: reader.varint() })) };
+}
+
+function readPassiveGroups(section: Uint8Array | undefined): Pick<PeerEntry, "passiveGroups"> {
+  return section === undefined ? {} : { passiveGroups: readIds(new ByteReader(section), LIMITS.entryGroupsMax) };
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

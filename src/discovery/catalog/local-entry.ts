@@ -13,6 +13,7 @@ export interface LocalContent {
   readonly tags: readonly string[];
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly UniqueId[];
+  readonly passiveGroups?: readonly UniqueId[];
   readonly streams: readonly UniqueId[];
   readonly consumers?: readonly ConsumerCount[];
   readonly services?: readonly UniqueId[];
@@ -105,7 +106,9 @@ export class LocalEntry {
   #signWithinSizeLimit(entry: PeerEntry): SignedEntry {
     const signed = signEntry(Object.freeze(entry), this.#identity);
     if (signed.bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) {
-      // Consumers are advertised only if there is space, so they never make a change fail.
+      // These two are advertised only if there is space, so they never make a change fail.
+      const { passiveGroups, ...rest } = entry;
+      if (passiveGroups !== undefined) return this.#signWithinSizeLimit(rest);
       const { consumers, ...required } = entry;
       if (consumers !== undefined) return this.#signWithinSizeLimit(required);
       throw mosaikError(
@@ -129,6 +132,7 @@ function canonical(content: LocalContent): LocalContent {
   const keys = Object.keys(content.attributes).sort();
   const services = sortedSet(content.services ?? []);
   const consumers = [...(content.consumers ?? [])].sort((a, b) => (a.stream < b.stream ? -1 : 1));
+  const passiveGroups = sortedSet(content.passiveGroups ?? []);
   const relays = sortedSet(content.relays ?? []);
   return {
     name: content.name,
@@ -136,6 +140,7 @@ function canonical(content: LocalContent): LocalContent {
     tags: sortedSet(content.tags),
     attributes: Object.freeze(Object.fromEntries(keys.map((key) => [key, content.attributes[key] ?? ""]))),
     groups: sortedSet(content.groups),
+    ...(passiveGroups.length === 0 ? {} : { passiveGroups }),
     streams: sortedSet(content.streams),
     ...(consumers.length === 0 ? {} : { consumers }),
     ...(services.length === 0 ? {} : { services, multiplexesServices: true }),

@@ -39,6 +39,8 @@ export interface PeerEntry {
   readonly attributes: Readonly<Record<string, string>>;
   /** The groups that the peer is in, sorted. */
   readonly groups: readonly UniqueId[];
+  /** Those of `groups` that the peer only observes, or is still waiting to form or join. Best effort, like `consumers`. */
+  readonly passiveGroups?: readonly UniqueId[];
   /** The streams that the peer produces, sorted. */
   readonly streams: readonly UniqueId[];
   /** The streams that the peer consumes, sorted. The list may be outdated or incomplete, and is missing if it is empty. */

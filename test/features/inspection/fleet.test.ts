@@ -1,6 +1,8 @@
 // The status of a network in which different applications run different groups.
+
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
+import { z } from "zod";
 import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { VERSION } from "../../../src/env/index.ts";
 import { hashBytes, Identity, idOfName, Secret, UniqueId } from "../../../src/identity/index.ts";
@@ -110,6 +112,23 @@ scenario("no group is lost in a deploy, a partial crash, a shutdown or an observ
   await assertNoneLostFor(30_000);
 });
 
+scenario("no group is lost if a script is killed while it waits for a mistyped one", async (nodes) => {
+  const { start, assertNoneLostFor } = await startFleet(nodes, []);
+  const { groups } = await start("script");
+  groups.join("bok", { machine: Counter, expect: 3 });
+  groups.join("boook", { machine: Counter, leadership: "observer" });
+  await nodes.sleep(2_000);
+  nodes.kill("script");
+  await assertNoneLostFor(15_000);
+});
+
+scenario("no group is lost if an observer crashes before it has advertised that it is passive", async (nodes) => {
+  const { observe, assertNoneLostFor } = await startFleet(nodes, ["ada"]);
+  await observe("script");
+  nodes.kill("script");
+  await assertNoneLostFor(15_000);
+});
+
 scenario("a group is not lost if only the command cannot query its members", async (nodes) => {
   const { status } = await startFleet(nodes, ["ada"], { inspection: false });
   deepEqual(outline(await status()), ["well"]);
@@ -137,7 +156,8 @@ test("a node remembers at most 64 lost groups, for an hour", async () => {
   await nodes.world.run(async () => {
     const { lostCount } = await startFleet(nodes, ["ada"]);
     for (let i = 0; i < 70; i++) nodes.network("ada").groups.join(`shard-${i}`, { machine: Counter, expect: 1 });
-    await nodes.sleep(1_000);
+    // The groups form, and the node's next check advertises that.
+    await nodes.sleep(3_000);
     nodes.kill("ada");
     await nodes.sleep(3_590_000);
     equal(lostCount(), 64);
@@ -164,4 +184,17 @@ scenario("the status shows roles, tags, releases and streams", async (nodes) => 
   match(text, /^orders +gateway +none +0 +0\nprices +ada +ticker +1 +0$/m);
   const older = found.nodes.map((node) => ({ ...node, groups: node.groups.map(({ id, role }) => ({ id, role })) }));
   match(statusText("test", { ...found, nodes: older }, 0), /^ticker .* non-voter: book/m);
+});
+
+scenario("the status counts the values that only a consumer knows to be missed", async (nodes) => {
+  const { gateway, start, status } = await startFleet(nodes, []);
+  const consumer = (await start("ticker")).streams.consume(defineStream("prices", { schema: z.number() }));
+  const producer = gateway.streams.produce(defineStream<unknown>("prices"));
+  for (const price of ["1", "2", 3]) await producer.send(price);
+  for await (const price of consumer) {
+    equal(price, 3);
+    const [prices] = (await status()).streams;
+    deepEqual([prices?.sent, prices?.missed, prices?.links[0]?.missed], [3, 2, 2]);
+    break;
+  }
 });
