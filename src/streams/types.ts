@@ -43,32 +43,33 @@ export type ProducerOptions<In> = {
 };
 
 /** Which producers and values a consumer accepts, and how much it queues. */
-export type ConsumerOptions<Criteria> = {
+// Written out, this type would no longer be assignable from `ConsumerOptions<Criteria | undefined>`.
+export type ConsumerOptions<Criteria> = Options<{
   /** The producers to receive from. Default: all. */
-  readonly require?: AdmissionRule | undefined;
+  require: AdmissionRule;
   /**
    * Selects the values that this consumer wants. The producer passes it to the stream's `matches`. At most 4 KiB.
    * Default: all values.
    */
-  readonly criteria?: Criteria | undefined;
+  criteria: Criteria;
   /** The maximum number of producers to connect to. Default: all. */
-  readonly maxProducers?: number | undefined;
+  maxProducers: number;
   /**
    * Scores a producer. The consumer keeps those with the highest scores, and switches when a clearly better one appears.
    */
-  readonly prefer?: ((peer: Peer) => number) | undefined;
+  prefer: (peer: Peer) => number;
   /**
    * The maximum number of unread values. When the queue is full, the consumer stops reading its links, so the
    * producers' queues fill up. Default 1,024.
    */
-  readonly maxQueued?: number | undefined;
+  maxQueued: number;
   /**
    * What to do with a value that cannot be decoded or fails the schema: skip it and count it as missed (the default), or disconnect from that producer.
    */
-  readonly onInvalid?: "skip" | "disconnect" | undefined;
+  onInvalid: "skip" | "disconnect";
   /** How many producers must be connected for the consumer to be online. Default: none, so it is online immediately. */
-  readonly onlineWhen?: PeerCount | undefined;
-};
+  onlineWhen: PeerCount;
+}>;
 
 /** The streams of this node. */
 export interface Streams {
