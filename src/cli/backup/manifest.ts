@@ -1,4 +1,5 @@
 /** The manifest of `mosaik backup --all`. It is written last, so a folder without it is not a backup. */
+import { isCount } from "../../env/index.ts";
 import type { BackupGroup } from "../../operate/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
@@ -111,10 +112,6 @@ export function storeFieldsOf({ onDisk, incarnation }: Pick<BackupGroup, StoreFi
 
 function isNames(value: unknown): value is string[] {
   return Array.isArray(value) && value.every((name) => typeof name === "string" && name !== "");
-}
-
-export function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 function badField(field: string): CliFailure {

@@ -1,6 +1,8 @@
 /** The manifest of a point in a series. It is written last, so a point without one does not exist. */
+
 import { createHash } from "node:crypto";
-import { isCount, type Manifest, parseManifest } from "../backup/manifest.ts";
+import { isCount } from "../../env/index.ts";
+import { type Manifest, parseManifest } from "../backup/manifest.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import { chainOf, isPointId, manifestName } from "./names.ts";
