@@ -73,8 +73,6 @@ export interface DiscoveryService {
   unreachablePeers(): readonly PeerEntry[];
   /** Whether the peer has left the directory because it stopped responding, rather than by departing or being rejected. */
   wasDroppedAsUnreachable(id: PeerId): boolean;
-  /** Replaces `passiveGroups` in this node's entry, if it has space for them. */
-  advertisePassiveGroups(groups: readonly UniqueId[]): void;
   /** Replaces the tickets of this node in one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
   changeTickets(tickets: readonly Ticket[]): void;
   readonly admission: NetworkGate;
@@ -148,9 +146,6 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     unreachablePeers: () => driver.dialer.lostPeers().flatMap((id) => directory.get(id) ?? []),
     wasDroppedAsUnreachable: (id) => driver.catalog.record(id)?.state === "silenced",
-    advertisePassiveGroups(passiveGroups) {
-      if (!driver.isClosed) driver.changeLocal({ passiveGroups });
-    },
     changeTickets: (tickets) => driver.changeLocal({ tickets: checkTickets(tickets) }),
     admission: driver.admission,
     prepared: driver.admission.prepared,

@@ -41,6 +41,8 @@ export interface PeerDirectory {
    */
   advertiseGroup(group: UniqueId): void;
   withdrawGroup(group: UniqueId): void;
+  /** Replaces `passiveGroups` in this node's entry, if it has space for them. */
+  advertisePassiveGroups(groups: readonly UniqueId[]): void;
   /**
    * Adds a stream to this node's entry, which goes to all neighbours at the end of the tick.
    * @throws `too-large` above `LIMITS.entryStreamsMax`, or if the whole entry is too large
@@ -214,6 +216,10 @@ export class Directory implements PeerDirectory {
 
   withdrawGroup(group: UniqueId): void {
     this.#withdraw("groups", group);
+  }
+
+  advertisePassiveGroups(passiveGroups: readonly UniqueId[]): void {
+    if (!this.#driver().isClosed) this.#driver().changeLocal({ passiveGroups });
   }
 
   advertiseStream(stream: UniqueId): void {

@@ -305,7 +305,7 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
     ...{ name: "prices", role, values, missed: 5, peerCount: peers.length, peers },
   });
   const produced = stream("producer", 30, [peer("bob", 20, 0, 1), peer("cyd", 10, 5, 0.5)]);
-  // The producer's word counts for its links. Dan, who produces too, did not answer.
+  // The producer's word counts for its links, unless the consumer has missed more. Dan, who produces too, did not answer.
   const consumed = stream("consumer", 15, [peer("ada", 9, 9, 0.1), peer("dan", 6, 0)]);
   const reports = [
     { ...report("ada", []), streams: [produced] },
@@ -316,7 +316,7 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
     {
       ...{ name: "prices", producers: ["ada", dan].sort(), consumers: ["bob", "cyd"], sent: 30, missed: 5 },
       links: [
-        { producer: "ada", consumer: "cyd", consumerId: idOf("cyd"), sent: 10, missed: 5, queued: 3, share: 0.5 },
+        { producer: "ada", consumer: "cyd", consumerId: idOf("cyd"), sent: 10, missed: 9, queued: 3, share: 0.5 },
         { producer: "ada", consumer: "bob", consumerId: idOf("bob"), sent: 20, missed: 0, queued: 3, share: 1 },
         { producer: dan, consumer: "cyd", consumerId: idOf("cyd"), sent: 6, missed: 0, queued: 3, share: null },
       ],

@@ -50,7 +50,7 @@ export class LostGroups {
     const passive = this.#discovery.directory.self.groups.filter((group) => !active.has(group));
     if (passive.length === this.#passive.length && passive.every((group, at) => group === this.#passive[at])) return;
     this.#passive = passive;
-    this.#discovery.advertisePassiveGroups(passive);
+    this.#discovery.directory.advertisePassiveGroups(passive);
   }
 
   /** Called once per second. */

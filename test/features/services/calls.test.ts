@@ -186,7 +186,7 @@ describe("a call", () => {
       throws(() => defineService("a", { reply: {} as never }), /`reply` must be a Standard Schema/);
       throws(() => connect("work" as never), /must come from `defineService`/);
       throws(() => serve(Work, {} as never), /`handler` must be a function/);
-      throws(() => serve(Work, () => {}, { concurrency: 0 }), /`concurrency` must be a whole number/);
+      throws(() => serve(Work, () => {}, { concurrency: 0 }), /`concurrency` must be an integer/);
       serve(Work, () => {});
       throws(() => serve(Work, () => {}), { code: "definition-conflict" });
       const { call, when } = connect(Work);
