@@ -131,7 +131,18 @@ function createdUsOf({ incarnation }: Run): number {
 export function describeRivals(label: string, rivals: readonly SeriesPoint[]): string {
   const parts = rivals.map(({ id, host, backup, missing }) => {
     const lacks = missing.length > 0 ? ` without ${missing.join(", ")}` : "";
-    return `${host ?? "an unknown host"}, last at ${backup.createdAt}${lacks} (${beforeOption(id)})`;
+    return `${host ?? "an unknown host"}, last at ${backup.createdAt}${lacks}${describeOrigin(backup.groups)} (${beforeOption(id)})`;
   });
   return `services with different data have written to ${label}: ${parts.join("; ")}`;
+}
+
+/** Pods and containers often have the same or a meaningless name, so this helps to recognize production. */
+function describeOrigin(groups: Groups): string {
+  const [first] = groups
+    .map(({ incarnation }) => startOf(incarnation as IncarnationId | undefined))
+    .map(({ position, tokenBase }) => ({ isRestored: position > 0, atUs: position + tokenBase }))
+    .filter(({ atUs }) => atUs > 0)
+    .sort((a, b) => a.atUs - b.atUs);
+  if (first === undefined) return "";
+  return `, ${first.isRestored ? "restored" : "started empty"} at ${new Date(first.atUs / 1_000).toISOString()}`;
 }

@@ -222,7 +222,10 @@ export class SeriesWriter {
       if (fallen === undefined || (isOther && isRival)) continue;
       const text = "A group's position fell after this backup. Delete this file to let the backup expire.\n";
       await series.destination.put(markName(point.id), Buffer.from(text));
-      this.#reportMark(point.id, `\`${fallen}\``);
+      // A history that returns has not restarted empty, and restoring its rival would lose writes. The conflict has its own warning.
+      const hasReturned = isOther && this.#outline.some((known) => isSameHistory(known, groups));
+      if (hasReturned) this.#reportedMarks.add(point.id);
+      else this.#reportMark(point.id, `\`${fallen}\``);
     }
   }
 

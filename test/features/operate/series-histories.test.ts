@@ -1,5 +1,5 @@
 // Several services that write to one series.
-import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -126,4 +126,11 @@ it("the last good backup after damage is not a rival's", async () => {
   rmSync(join(live.folder, pagesName(id, 1)));
   const before = /last good.*--before (.*)`/.exec((await live.restore(id)).text)?.[1];
   equal((await live.restore(before)).orders, "live");
+});
+
+it("after a move is called off, the warning tells the hosts apart, and advises no restore", async () => {
+  const live = serve("live", Date.parse("2026-03-01") * 1_000);
+  for (const shop of [live, serve("abandoned", Date.parse("2026-12-24") * 1_000, live), live]) await shop.add();
+  match(live.notes.join(), /live, last at \S+ restored at 2026-03-01.*abandoned, last at \S+ restored at 2026-12-24/);
+  doesNotMatch(live.notes.join(), /restore it/);
 });
