@@ -561,7 +561,7 @@ scenario(
     const cyd = await deploys.replace("cyd", Shop);
     await nodes.within(
       4 * SETTLE_MS,
-      nodes.until(() => agreedIn(nodes, "ada").format === LOG_FORMAT),
+      nodes.until(() => NAMES.every((name) => agreedIn(nodes, name).format === LOG_FORMAT)),
     );
     for (const value of everyday()) deepEqual((await cyd.execute({ put: value })).result, value);
     nodes.log.length = 0;

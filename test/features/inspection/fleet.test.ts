@@ -123,8 +123,12 @@ scenario("no group is lost if a script is killed while it waits for a mistyped o
 });
 
 scenario("no group is lost if an observer crashes before it has advertised that it is passive", async (nodes) => {
-  const { observe, assertNoneLostFor } = await startFleet(nodes, ["ada"]);
-  await observe("script");
+  const { start, assertNoneLostFor } = await startFleet(nodes, ["ada"]);
+  const { groups } = await start("script");
+  // It joins and dies between two of its checks, so its entry looks like that of an older release.
+  await nodes.sleep(5_100);
+  groups.join("book", { machine: Counter, leadership: "observer" });
+  await nodes.sleep(300);
   nodes.kill("script");
   await assertNoneLostFor(15_000);
 });
