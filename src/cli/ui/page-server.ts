@@ -133,7 +133,8 @@ export class PageServer {
     }
     if (method !== "GET") return { code: 405, reason: "The dashboard is read-only." };
     if (url === "/") return undefined;
-    if (url !== "/statuses") return { code: 404, reason: "Page not found." };
+    // Scripts that were written for 0.8.0 or earlier use `/pictures`.
+    if (url !== "/statuses" && url !== "/pictures") return { code: 404, reason: "Page not found." };
     if (!isEqual(authorization, `Bearer ${this.#token}`)) {
       return { code: 401, reason: "Open the URL that `mosaik ui` printed." };
     }
