@@ -1,5 +1,14 @@
 import type { JobState, Queue } from "../collections/index.ts";
-import { badOption, checkBoolean, checkFields, kindOf, LIMITS, MosaikError, wrongCall } from "../env/index.ts";
+import {
+  badOption,
+  checkBoolean,
+  checkFields,
+  checkInteger,
+  kindOf,
+  LIMITS,
+  MosaikError,
+  wrongCall,
+} from "../env/index.ts";
 import {
   BoardJob,
   type BoardQueue,
@@ -142,9 +151,7 @@ function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]):
     async getJobs(tabs: readonly string[], start?: number, end?: number) {
       // For "Retry all", Bull Board 5 and 6 ask for all jobs and retry them concurrently. They get one row that does the work in batches.
       if (start === undefined || end === undefined) return tabs.map((tab) => ({ retry: () => retryTab(queue, tab) }));
-      const [count, max] = [end - start + 1, LIMITS.boardPageJobsMax];
-      if (!Number.isSafeInteger(count) || count < 1 || count > max)
-        throw badOption("jobsPerPage", `must be an integer from 1 to ${max}, got ${count}`);
+      const count = checkInteger("jobsPerPage", end - start + 1, 1, LIMITS.boardPageJobsMax);
       if (!Number.isSafeInteger(start) || start < 0) throw badOption("page", "must be a positive integer");
       return readIfReady(() => tabs.flatMap((tab) => pageOf(tab, start, count))) ?? [];
     },
