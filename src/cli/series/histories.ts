@@ -111,7 +111,7 @@ function findConflictingRuns(runs: readonly Run[]): { open: readonly Run[]; ende
   let endedBy: readonly string[] = [];
   for (const [at, run] of runs.entries()) {
     // The ages also reveal a host that returns after its own points have expired.
-    const isOlder = at > 0 && createdUsOf(run) < createdUsOf(runs[at - 1] as Run);
+    const isOlder = at > 0 && originOf(run).atUs < originOf(runs[at - 1] as Run).atUs;
     const firstAt = runs.findIndex(({ incarnation }) => incarnation === run.incarnation);
     if (isOlder || firstAt < at) from = Math.min(from, Math.max(firstAt, settledAt), at - 1);
     const lastId = (run.points.at(-1) as SeriesPoint).id;
@@ -123,9 +123,12 @@ function findConflictingRuns(runs: readonly Run[]): { open: readonly Run[]; ende
   return { open: runs.slice(from), endedBy };
 }
 
-function createdUsOf({ incarnation }: Run): number {
-  const { position, tokenBase } = startOf(incarnation as IncarnationId);
-  return position + tokenBase;
+function originOf({ incarnation }: { readonly incarnation?: string | undefined }): {
+  isRestored: boolean;
+  atUs: number;
+} {
+  const { position, tokenBase } = startOf(incarnation as IncarnationId | undefined);
+  return { isRestored: position > 0, atUs: position + tokenBase };
 }
 
 export function describeRivals(label: string, rivals: readonly SeriesPoint[]): string {
@@ -139,8 +142,7 @@ export function describeRivals(label: string, rivals: readonly SeriesPoint[]): s
 /** Pods and containers often have the same or a meaningless name, so this helps to recognize production. */
 function describeOrigin(groups: Groups): string {
   const [first] = groups
-    .map(({ incarnation }) => startOf(incarnation as IncarnationId | undefined))
-    .map(({ position, tokenBase }) => ({ isRestored: position > 0, atUs: position + tokenBase }))
+    .map(originOf)
     .filter(({ atUs }) => atUs > 0)
     .sort((a, b) => a.atUs - b.atUs);
   if (first === undefined) return "";
