@@ -51,18 +51,17 @@ function parse(args) {
       seed: { type: "string" },
       seeds: { type: "string" },
       minutes: { type: "string" },
-      mutation: { type: "string" },
+      mutation: { type: "string", multiple: true },
       mutations: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
     },
   });
   const all = mutationNames();
-  if (values.mutation !== undefined && !all.includes(values.mutation)) {
-    throw new Error(`there is no mutation "${values.mutation}"; there are: ${all.join(", ")}`);
-  }
+  const unknown = values.mutation?.find((name) => !all.includes(name));
+  if (unknown !== undefined) throw new Error(`there is no mutation "${unknown}"; there are: ${all.join(", ")}`);
   const isSearch = (values.seed ?? values.seeds ?? values.minutes) !== undefined;
   return {
-    names: values.mutation === undefined ? all.filter((name) => !isSearch || hasStory(name)) : [values.mutation],
+    names: values.mutation ?? all.filter((name) => !isSearch || hasStory(name)),
     check: isSearch ? randomRuns(parseSearch(values)) : namedTests(),
     isJson: values.json,
   };
