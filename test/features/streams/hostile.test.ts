@@ -5,7 +5,7 @@ import { defineStream } from "../../../src/index.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
 import { STREAM_FRAME } from "../../../src/streams/messages.ts";
 import { CLOSE, type Schema } from "../../../src/wire/index.ts";
-import { hostileProducer } from "./hostile-kit.ts";
+import { hostileConsumer, hostileProducer } from "./hostile-kit.ts";
 import { underSeeds } from "./scenario-kit.ts";
 
 // Tests what a single hostile peer can do to a node. The random runs with hostile peers combine many attacks.
@@ -44,6 +44,21 @@ it("a consumer disconnects from a 0.1.0 producer that cannot read its criteria",
     released.send(STREAM_FRAME.values, valuesOf(1, [1]));
     equal((await released.closed).code, CLOSE.streamMismatch);
     equal(consumer.producers.length, 0);
+  }));
+
+it("a producer skips a consumer's optional frames, and disconnects it for any other", () =>
+  underSeeds(async (simulation) => {
+    const host = await simulation.addNode("host");
+    const producer = host.network.streams.produce(defineStream("prices"));
+    const link = await hostileConsumer(simulation, host, "prices");
+    const consumersAfter = async (kind: number): Promise<number> => {
+      link.send(kind, new Uint8Array(1));
+      await simulation.sleep(1_000);
+      return producer.consumers.length;
+    };
+    equal(await consumersAfter(STREAM_FRAME.skippable), 1);
+    equal(await consumersAfter(STREAM_FRAME.values), 0);
+    equal((await link.closed).code, CLOSE.protocolViolation);
   }));
 
 describe("values that the schema refuses", () => {
