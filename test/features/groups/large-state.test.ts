@@ -25,10 +25,10 @@ test("commands that run while a snapshot is encoded count once after a restart, 
     for (let count = 0; count < 20; count++) await ada.group.execute("payAll");
     sim.heal();
     await sim.sleep(1_000);
+    equal((cyd.network.inspect().groups[0] as { raft: { snapshotIndex: number } }).raft.snapshotIndex, 16);
     for (const member of Object.values(members)) member.crash();
     for (const member of Object.values(members)) await member.restart();
     for (const { group } of Object.values(members)) deepEqual((await group.query("times")).result, [20]);
-    equal((cyd.network.inspect().groups[0] as { raft: { snapshotIndex: number } }).raft.snapshotIndex, 16);
   };
   const { report } = await runScenario(scenario, FIRST_SEED);
   equal(report.verdict, "ok", report.reason);
