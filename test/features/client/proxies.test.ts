@@ -53,10 +53,12 @@ function withClockAhead(aheadMs: number, shop: Shop): Route {
 
 withClient("what a second copy meets does not prove that a write was not applied", async (_client, shop) => {
   shop.sendsOnce = false;
-  const log = shop.connect({ timeoutMs: 300 }).collection(Log);
-  await log.length();
   const seconds = [unavailable, refused, ...[401, 404, 429].map((status) => fromProxy(status))];
   for (const second of [...seconds, ...["overloaded", "command-unsupported"].map(answering)]) {
+    // The previous client may still be backing off, and would then time out without sending.
+    const log = shop.connect({ timeoutMs: 300 }).collection(Log);
+    shop.route = delivered;
+    await log.length();
     shop.next.push(resent(second));
     shop.route = second;
     await rejects(log.push("once"), { outcome: "unknown" });
