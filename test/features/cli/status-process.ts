@@ -4,7 +4,7 @@ import { defineLocks, defineMap, defineService, defineStream, Network } from "..
 
 // A node for the tests of `mosaik status` and `mosaik ui`. It tells its parent its address, and then that it is ready.
 
-const [nodeName, bootstrap, listen = "127.0.0.1:0", work] = process.argv.slice(2);
+const [nodeName, bootstrap, listen = "127.0.0.1:0", work, serviceName = "quote"] = process.argv.slice(2);
 const network = await Network.create("shop", {
   ...{ nodeName, bootstrap, listen, logger: false },
   secret: process.env["MOSAIK_SECRET"],
@@ -24,7 +24,7 @@ async function doWork(isSlow: boolean): Promise<void> {
   const Prices = defineStream<Uint8Array>("prices");
   const producer = network.streams.produce(Prices, { lagging: "drop-oldest", maxQueued: 16 });
   void readPrices(network.streams.consume(Prices, { maxQueued: 16 }), isSlow ? 500 : 0);
-  network.services.serve(defineService("<b>quote</b>"), () => {});
+  network.services.serve(defineService(serviceName), () => {});
   await stock.when.online();
   void counts.acquire("shelf-1");
   let at = 0;

@@ -92,7 +92,7 @@ let complaints: readonly string[];
 async function start(name: string, listen = "127.0.0.1:0"): Promise<Node> {
   const started = forkProgram(
     "test/features/cli/status-process.ts",
-    [name, nodes[0]?.address ?? "", listen, nodes.length === 1 ? "slow" : "quick"],
+    [name, nodes[0]?.address ?? "", listen, nodes.length === 1 ? "slow" : "quick", "<b>quote</b>"],
     { MOSAIK_SECRET: SECRET },
   );
   const address = await nextMessage<string>(started);

@@ -29,7 +29,7 @@ children.add(ui);
 const [url] = await once(ui.stdout ?? ui, "data");
 
 const browser = await chromium.launch({ executablePath: tool("chromium").path });
-const page = await browser.newPage({ viewport: { width: 1280, height: 762 } });
+const page = await browser.newPage({ viewport: { width: 1280, height: 694 } });
 await page.goto(String(url).trim());
 await sleep(WARM_UP_MS);
 await page.screenshot({ path: join(ROOT, "docs/dashboard.png") });
