@@ -107,7 +107,8 @@ test("the API pages have parameters, the comments of options, and whole sentence
     ["interfaces/Services", "the maximum number of running calls"],
     ["functions/defineService", "idempotent?"],
     ["type-aliases/Lifetime", "time to live"],
-    ["not-exported/type-aliases/GroupTuning", "electionTimeoutMs"],
+    // A type that is not exported gets its page under the last entry point that names it.
+    ["sim/not-exported/type-aliases/GroupTuning", "electionTimeoutMs"],
     ["variables/UniqueId", "from(text: string)"],
     ["adapters/functions/bullBoardAdapter", "BullBoardOptions"],
     ["adapters/functions/fastifyRateLimitStore", "for @fastify/rate-limit: app.register"],
