@@ -178,7 +178,8 @@ story("two nodes with one key: both report it, and in the end one of them has it
     assert.ok(node.counters.identityConflicts > 0);
     assert.notEqual((node.inspect() as Inspected).keyConflict, null);
   }
-  await bench.sleep(150_000);
+  // Each node makes six bids, waits 62 s between them in total, and may hear of the other's only with the next announcement.
+  await bench.sleep(2 * (62_000 + 6 * shared.settings.announceMs) - 30_000);
   const bids = seen.length;
   assert.ok(bids < 60, `${bids} changes`);
   const [winner] = ada.discovery.get(one.id)?.tags ?? [];
