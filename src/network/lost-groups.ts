@@ -1,5 +1,5 @@
 import { type DirectoryChange, type DiscoveryService, describePeer, type PeerEntry } from "../discovery/index.ts";
-import type { Clock, ProblemReporter } from "../env/index.ts";
+import { type Clock, LIMITS, type ProblemReporter } from "../env/index.ts";
 import { type JoinedMember, observersOf } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 
@@ -7,7 +7,6 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 const REMEMBERED_MS = 3_600_000;
 /** Leaves room for the node's other problems. */
 const LOST_MAX = 64;
-const SEEN_MAX = 4_096;
 /** A process manager restarts a crashed member within this time. */
 const QUIET_MS = 10_000;
 
@@ -105,7 +104,7 @@ export class LostGroups {
       const known = this.#seen.get(group) ?? { observers: observersOf(group) };
       this.#seen.delete(group);
       this.#seen.set(group, known);
-      if (this.#seen.size > SEEN_MAX) this.#seen.delete(this.#seen.keys().next().value as UniqueId);
+      if (this.#seen.size > LIMITS.seenGroupsMax) this.#seen.delete(this.#seen.keys().next().value as UniqueId);
     }
   }
 }

@@ -39,6 +39,7 @@ Object.assign(LIMITS, {
   lateAnswersMax: 16,
   openedCollectionsMax: 16,
   eventsKept: 16,
+  seenGroupsMax: 16,
 });
 
 let serial = 0;
