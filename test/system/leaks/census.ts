@@ -51,7 +51,7 @@ function indexSourceLines(): void {
 
 /**
  * Counts objects and buffers by the last fields on the shortest path that retains them. That names the cause of a leak, and keeps
- * a log that shrinks from hiding it.
+ * a log that shrinks from hiding it. The shortest path can differ between snapshots, so objects are also counted by their last field alone.
  */
 function countObjects({ snapshot: { meta }, nodes, edges, strings }: HeapSnapshot): Census {
   const [width, edgeCountAt] = [meta.node_fields.length, meta.node_fields.indexOf("edge_count")];
@@ -67,7 +67,10 @@ function countObjects({ snapshot: { meta }, nodes, edges, strings }: HeapSnapsho
     const path = paths[node] as string;
     const type = meta.node_types[0][nodes[node * width] as number] as string;
     if (type === "code" || BOUNDED.test(path)) continue;
-    if (path !== "" && !UNCOUNTED_TYPES.includes(type)) add(path, 1);
+    if (path !== "" && !UNCOUNTED_TYPES.includes(type)) {
+      add(path, 1);
+      add(`any ${path.slice(path.lastIndexOf(".") + 1)}`, 1);
+    }
     if (type === "native" && strings[nodes[node * width + nameAt] as number] === "system / JSArrayBufferData")
       add(`KiB of buffers in ${path}`, (nodes[node * width + sizeAt] as number) / 1_024);
     for (let at = firstEdges[node] as number; at < (firstEdges[node + 1] as number); at += 3) {
