@@ -183,9 +183,10 @@ scenario("any member can request a leadership transfer, with or without a target
   await nodes.within(2_000, one.transferLeadership(to));
   equal(one.leader, to);
   await nodes.within(2_000, leader.when.leaderIs(to));
-  const before = one.leader;
-  await nodes.within(2_000, leaderOf(groups).transferLeadership());
-  equal(one.leader === before, false);
+  const successor = leaderOf(groups);
+  await nodes.within(2_000, successor.transferLeadership());
+  ok(successor.leader !== undefined && successor.leader !== to);
+  await nodes.within(2_000, one.when.leaderIs(successor.leader));
   await one.execute({ add: 1 });
 });
 
