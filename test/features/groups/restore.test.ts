@@ -220,7 +220,12 @@ scenario(
     };
     const startAda = (): Promise<Counters> =>
       start("ada", { backups, disk, storage: slowStorage(nodes, "ada", { loadMs: 10_000 }, disk) });
-    const startAll = async (): Promise<Counters[]> => [await startAda(), await start("bob"), await start("cyd")];
+    const startAll = async (): Promise<Counters[]> => {
+      const ada = await startAda();
+      // The other two are enough for `expect`, and cannot know of ada's member until it has opened its store.
+      await nodes.sleep(500);
+      return [ada, await start("bob"), await start("cyd")];
+    };
     const before = await startAll();
     await nodes.sleep(6_000);
     deepEqual(new Set(before.map(({ state }) => state)), new Set(["joining"]));
