@@ -134,6 +134,9 @@ scenario(
     for (const victim of victims) nodes.rates.set(victim.name, 50_000);
     for (const victim of victims) await victim.start();
     await victims[0].ready(60_000);
+    // Further copies of the large entry may still be in transit, at 8 s each. A write gets through only after them.
+    nodes.rates.clear();
+    await victims[0].group.execute({ add: 0 }, { timeoutMs: 60_000 });
     await expectFullVoter(nodes, victims[0]);
   },
 );
