@@ -26,6 +26,8 @@ export interface NodeInternals {
   undeployedGroups(): readonly string[];
   /** Whether the node is an observer that this group rejects as too old. */
   isOutdatedIn(group: string): boolean;
+  /** Whether the member of this group has been ready, and is online or in a short election. */
+  isInService(group: string): boolean;
   /** Whether the node would be ready if it had not joined these groups. */
   isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */
