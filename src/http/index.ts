@@ -1,6 +1,7 @@
 /**
- * `mosaik/http`: health checks and metrics for the application's existing web server.
+ * `mosaik/http`: health checks, metrics and a graceful shutdown for the application's existing web server.
  *
  * It uses only the public `network.status()` and `network.metrics()`, so it depends on no internals of a node.
  */
+export { closeServer } from "./close-server.ts";
 export { fetchHandler, type HttpHandler, handler } from "./handler.ts";

@@ -2,7 +2,8 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
-import { endsWithin, LIMITS, realEnv } from "../../env/index.ts";
+import { LIMITS } from "../../env/index.ts";
+import { closeServer } from "../../http/index.ts";
 import { formatAddress } from "../../transport/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
@@ -12,9 +13,6 @@ import type { HttpEndpoint } from "./serve-settings.ts";
 const ARRIVAL_MS = 10_000;
 /** Twice the gateway's limit of open requests, so that an overloaded server can still answer 503. */
 const CONNECTIONS_MAX = 16_384;
-/** How long requests in flight may delay a shutdown. This is the default timeout of a call. */
-const DRAIN_MS = 10_000;
-const DRAIN_CHECK_MS = 50;
 
 const SERVER_OPTIONS = {
   headersTimeout: ARRIVAL_MS,
@@ -31,8 +29,7 @@ const SERVER_OPTIONS = {
 export class HttpServer {
   readonly url: string;
   readonly #server: Server;
-  /** Node's own list lacks the connections that are still in their TLS handshake. */
-  readonly #sockets = new Set<Socket>();
+  #connections = 0;
 
   private constructor(server: Server, scheme: string) {
     const { address, port } = server.address() as AddressInfo;
@@ -40,9 +37,10 @@ export class HttpServer {
     this.#server = server;
     server.maxConnections = CONNECTIONS_MAX;
     server.on("connection", (socket: Socket) => {
-      this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
+      this.#connections++;
+      socket.once("close", () => this.#connections--);
       // Suspended serverless functions leave their connections open, which must not lock out new clients.
-      if (this.#sockets.size === CONNECTIONS_MAX) server.closeIdleConnections();
+      if (this.#connections === CONNECTIONS_MAX) server.closeIdleConnections();
     });
   }
 
@@ -63,25 +61,10 @@ export class HttpServer {
   }
 
   answerWith(listener: RequestListener): void {
-    this.#server.on("request", (request, response) => {
-      if (!this.#server.listening) response.setHeader("connection", "close");
-      listener(request, response);
-    });
+    this.#server.on("request", listener);
   }
 
-  /** Stops listening immediately, because load balancers retry a refused connection elsewhere. Then waits for open requests and for `work`. */
-  async close(work: Promise<void> | undefined): Promise<void> {
-    const closed = once(this.#server.close(), "close");
-    // A keep-alive connection stays open after its last response, and a client may have opened one in advance.
-    const timer = setInterval(() => {
-      this.#server.closeIdleConnections();
-      for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
-    }, DRAIN_CHECK_MS);
-    try {
-      await endsWithin(realEnv(), DRAIN_MS, Promise.all([closed, work]));
-    } finally {
-      clearInterval(timer);
-      for (const socket of this.#sockets) socket.destroy();
-    }
+  close(): Promise<void> {
+    return closeServer(this.#server);
   }
 }

@@ -15,7 +15,7 @@ import {
   definePriorityQueue, defineQueue, defineService, defineSet, defineStream, defineTopic, deliverJobs, emit, MosaikError, Network,
 } from "mosaik";
 import { connect } from "mosaik/client";
-import { handler } from "mosaik/http";
+import { closeServer, handler } from "mosaik/http";
 import { simulate } from "mosaik/sim";
 import { type Database, type DatabaseDefinition, defineDatabase, openDatabase } from "mosaik/sqlite";
 import { InMemoryLogStore, logStorage } from "mosaik/stores";

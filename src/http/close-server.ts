@@ -1,0 +1,117 @@
+import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node:http";
+import type { Server, Socket } from "node:net";
+import { checkOptions, checkTimeout, closeTimeoutOf, type Env, endsWithin, realEnv, wrongCall } from "../env/index.ts";
+
+const TIMEOUT_MS = 10_000;
+/** A request that is already on its way arrives within this time, so an idle connection stays open that long. */
+const GRACE_MS = 500;
+
+/** Node's HTTP server sets these fields. An upgraded connection has no parser. */
+type Connection = Socket & { server?: unknown; parser?: unknown; _httpMessage?: ServerResponse | null };
+/** HTTP/2 servers lack these methods. */
+type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "closeIdleConnections">>;
+
+/**
+ * Closes an HTTP or HTTPS server gracefully, and resolves once its last connection has closed.
+ *
+ * The server stops listening, and answers the requests in flight with `Connection: close`. An idle connection gets half a second for
+ * one last request. Event streams and WebSockets stay open until the timeout, so end them yourself.
+ *
+ * @example
+ * const server = createServer(handler(network)).listen(9090);
+ * process.once("SIGTERM", () => closeServer(server).then(() => network.close()));
+ *
+ * @param server - in Express, the result of `app.listen()`. In Fastify, `app.server`
+ * @param options - `timeoutMs` is the time after which the remaining connections are destroyed. Default: 10 seconds
+ * @throws `bad-option`
+ */
+export async function closeServer(
+  server: Server,
+  options: { readonly timeoutMs?: number | undefined } = {},
+): Promise<void> {
+  if (typeof Reflect.get(Object(server), "getConnections") !== "function") {
+    const fix = "in Express, pass the result of `app.listen()`, and in Fastify, `app.server`";
+    throw wrongCall("server", `\`closeServer\` expects a server of \`node:http\` or \`node:https\`: ${fix}`);
+  }
+  checkOptions(options, ["timeoutMs"], { elsewhere: {} });
+  const timeoutMs = checkTimeout(closeTimeoutOf(options.timeoutMs) ?? TIMEOUT_MS);
+  const onRequest = (_request: IncomingMessage, response: ServerResponse): void => endKeepAlive(response);
+  server.prependListener("request", onRequest);
+  for (const { _httpMessage } of connectionsOf(server)) endKeepAlive(_httpMessage);
+  await drain(realEnv(), server, timeoutMs);
+  server.off("request", onRequest);
+}
+
+/** Has no effect once the headers are sent. Such a connection closes after its next request, or when it is idle. */
+function endKeepAlive(response: ServerResponse | null | undefined): void {
+  if (response?.headersSent === false) response.shouldKeepAlive = false;
+}
+
+async function drain(env: Env, server: AnyServer, timeoutMs: number): Promise<void> {
+  const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;
+  const leftMs = (): number => (endUs - env.clock.monotonicUs()) / 1_000;
+  await acceptBacklog(env, server, Math.min(GRACE_MS, timeoutMs));
+  // A server does not wait for the connections that a sticky balancer has handed to it.
+  const closes = connectionsOf(server).map((connection) => new Promise((resolve) => connection.once("close", resolve)));
+  const closed = Promise.all([stopListening(server), ...closes]);
+  while (leftMs() > 0) {
+    const connections = connectionsOf(server);
+    const idle = connections.filter(isIdle).map((connection) => ({ connection, bytes: connection.bytesRead }));
+    if (await endsWithin(env, Math.max(1, Math.min(GRACE_MS, leftMs())), closed)) return;
+    // If the event loop was blocked, requests may be waiting in the sockets.
+    await afterPendingIo(env);
+    for (const { connection, bytes } of idle) if (connection.bytesRead === bytes) connection.destroy();
+    if (connections.length === 0) server.closeIdleConnections?.();
+  }
+  for (const connection of connectionsOf(server)) connection.destroy();
+  server.closeAllConnections?.();
+}
+
+/** The kernel resets the connections that still wait to be accepted when a server closes, and Node accepts only one per event-loop tick. */
+async function acceptBacklog(env: Env, server: Server, timeoutMs: number): Promise<void> {
+  const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;
+  let hasAccepted = true;
+  const onConnection = (): void => {
+    hasAccepted = true;
+  };
+  server.on("connection", onConnection);
+  // The first wait may end in the current tick, which has already polled.
+  await afterPendingIo(env);
+  do {
+    hasAccepted = false;
+    await afterPendingIo(env);
+  } while (hasAccepted && env.clock.monotonicUs() < endUs);
+  server.off("connection", onConnection);
+}
+
+/** Keeps `close` from destroying the connections that it considers idle, which includes those that are still sending a response that has ended. */
+function stopListening(server: AnyServer): Promise<unknown> {
+  const { closeIdleConnections } = server;
+  Object.assign(server, { closeIdleConnections: () => {} });
+  const closed = new Promise((resolve) => server.close(resolve));
+  Object.assign(server, { closeIdleConnections });
+  return closed;
+}
+
+/**
+ * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets and TLS handshakes, and the
+ * process's handles lack the TLS sockets that carry the responses, so this combines both. On a runtime that has neither, only new
+ * requests get `Connection: close`, and the server's own methods close the connections.
+ */
+function connectionsOf(server: Server): Connection[] {
+  const list = Object.getOwnPropertySymbols(server).find(
+    ({ description }) => description === "http.server.connections",
+  );
+  const parsers: { socket: Connection | null }[] = (list && Reflect.get(server, list)?.all?.()) ?? [];
+  const handles: Connection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
+  const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles]);
+  return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
+}
+
+function isIdle({ _httpMessage, parser, bytesRead }: Connection): boolean {
+  return !_httpMessage && (Boolean(parser) || bytesRead === 0);
+}
+
+function afterPendingIo(env: Env): Promise<void> {
+  return new Promise((resolve) => env.after(0, resolve));
+}
