@@ -44,6 +44,15 @@ interface Positions {
   readonly groups: readonly Pick<ManifestGroup, "name" | "position" | "onDisk">[];
 }
 
+export function hasGroup({ groups }: Positions, group: string): boolean {
+  return groups.some(({ name }) => name === group);
+}
+
+/** Lists groups in a message. */
+export function quoted(groups: readonly string[]): string {
+  return groups.map((group) => `\`${group}\``).join(", ");
+}
+
 /** Names the groups on disk whose position is lower in the later backup, as after a restart with an empty volume. */
 export function fallenGroups(earlier: Positions, later: Positions): string[] {
   return earlier.groups.flatMap(({ name, position, onDisk }) => {

@@ -14,7 +14,7 @@ function startRotation(t: TestContext, keep: number) {
   const parent = mkdtempSync(join(tmpdir(), "mosaik-rotation-"));
   t.after(() => rmSync(parent, { recursive: true, force: true }));
   const folders: string[] = [];
-  const backUp = async (positions: Record<string, number>) => {
+  const backUp = async (positions: Record<string, number>, except: string[] = []) => {
     const groups = Object.keys(positions).map((name) => ({ name, kind: "state" as const, onDisk: name !== "cache" }));
     const source: BackupSource = {
       list: async () => ({ network: "shop", groups }),
@@ -28,7 +28,9 @@ function startRotation(t: TestContext, keep: number) {
     };
     // A folder is named after its millisecond.
     await sleep(2);
-    const { folder, marked } = await rotate(parent, keep, (path) => writeFolder(source, path, { progress() {} }));
+    const { folder, marked } = await rotate(parent, keep, (path) =>
+      writeFolder(source, path, { progress() {} }, except),
+    );
     folders.push(folder);
     const kept = readdirSync(parent)
       .sort()
@@ -52,10 +54,21 @@ it("keeps the latest backup even if marked ones exceed the limit", async (t) => 
   deepEqual(await backUp({ orders: 2 }), { kept: [0, 1, 3], marked: [1, 0] });
 });
 
+it("keeps the last backup of each missing group beyond the limit, until it returns or `--except` names it", async (t) => {
+  const { backUp } = startRotation(t, 2);
+  await backUp({ orders: 1, chess: 1, go: 1 });
+  await backUp({ orders: 2, chess: 1, go: 1 });
+  await backUp({ orders: 3, go: 1 });
+  for (const orders of [4, 5]) await backUp({ orders });
+  deepEqual(await backUp({ orders: 6 }), { kept: [1, 2, 4, 5], marked: [] });
+  deepEqual((await backUp({ orders: 7 }, ["chess"])).kept, [2, 5, 6]);
+  deepEqual((await backUp({ orders: 8, go: 1 })).kept, [6, 7]);
+});
+
 it("marks nothing for a tie, a missing group or an in-memory group", async (t) => {
   const { backUp } = startRotation(t, 1);
   await backUp({ orders: 9, jobs: 9, cache: 9 });
-  deepEqual(await backUp({ orders: 9, cache: 1 }), { kept: [1], marked: [] });
+  deepEqual(await backUp({ orders: 9, cache: 1 }), { kept: [0, 1], marked: [] });
 });
 
 it("notices a fall across a backup that missed the group", async (t) => {

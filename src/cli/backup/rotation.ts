@@ -3,7 +3,7 @@ import { existsSync, promises as files } from "node:fs";
 import { join } from "node:path";
 import { realFileSystem } from "../../storage/file/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
-import { fallenGroups, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
+import { fallenGroups, hasGroup, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
 import type { WrittenBackup } from "./write-folder.ts";
 
 const OWN_NAME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z(\.part|\.deleted)?$/;
@@ -16,13 +16,18 @@ const MARK_FILE = "keep.txt";
 export interface RotatedBackup extends WrittenBackup {
   /** The folders that stay until the operator deletes them, because a group's position fell after them. */
   readonly marked: readonly string[];
+  /** The folders that stay beyond `keep`, because each has the last backup of these groups. */
+  readonly lastCopies: readonly { readonly folder: string; readonly groups: readonly string[] }[];
 }
 
 interface StoredBackup extends Manifest {
   readonly folder: string;
 }
 
-/** Adds a backup to `parent`, and only then deletes the same network's backups beyond `keep`. The new one and marked ones count, but always stay. */
+/**
+ * Adds a backup to `parent`, and only then deletes the same network's backups beyond `keep`. The new one and marked ones count, but always stay. The
+ * last backup of a missing group stays too.
+ */
 export async function rotate(
   parent: string,
   keep: number,
@@ -41,9 +46,22 @@ export async function rotate(
   const folders = earlier.map((backup) => backup.folder);
   const marked = folders.filter((path) => existsSync(join(path, MARK_FILE)));
   const unmarked = folders.filter((path) => !marked.includes(path));
-  for (const path of unmarked.slice(Math.max(0, keep - 1 - marked.length))) await remove(path).catch(ignoreMissing);
+  const surplus = unmarked.slice(Math.max(0, keep - 1 - marked.length));
+  const lastCopies = findLastCopies(earlier, written).filter((copy) => surplus.includes(copy.folder));
+  for (const path of surplus)
+    if (!lastCopies.some((copy) => copy.folder === path)) await remove(path).catch(ignoreMissing);
   await removeLeftovers(parent);
-  return { ...written, folder, marked };
+  return { ...written, folder, marked, lastCopies };
+}
+
+/** Finds the last backup of each group that the new one lacks, unless `--except` names the group. */
+function findLastCopies(latestFirst: readonly StoredBackup[], written: WrittenBackup): RotatedBackup["lastCopies"] {
+  const seen = new Set([...written.groups.map(({ name }) => name), ...(written.except ?? [])]);
+  return latestFirst.flatMap((backup) => {
+    const groups = backup.groups.map(({ name }) => name).filter((name) => !seen.has(name));
+    for (const name of groups) seen.add(name);
+    return groups.length > 0 ? [{ folder: backup.folder, groups }] : [];
+  });
 }
 
 /** Compares each group with the latest backup that has it, because a backup during startup can miss a group. */
@@ -55,7 +73,7 @@ async function markBeforeFalls(latestFirst: readonly StoredBackup[], written: Wr
       const text = `The position of ${fallen.join(", ")} fell after this backup, so mosaik keeps it until you delete its folder.\n`;
       await writeWholeFile(join(backup.folder, MARK_FILE), (write) => write(Buffer.from(text)));
     }
-    groups = groups.filter(({ name }) => !backup.groups.some((group) => group.name === name));
+    groups = groups.filter(({ name }) => !hasGroup(backup, name));
   }
 }
 

@@ -2,6 +2,7 @@ import { orAborted } from "../../env/index.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
 import { ExceptedGroups } from "../backup/excepted-groups.ts";
 import { localSource } from "../backup/local-source.ts";
+import { quoted } from "../backup/manifest.ts";
 import { withNetworkSource } from "../backup/network-source.ts";
 import { reportComplete, reportStored, warnOfMissingWrites } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
@@ -17,6 +18,7 @@ const NO_NODE =
   "no node specified: pass `--data-dir DIR` or set MOSAIK_DATA_DIR. To use the network, pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP";
 const WHY_MARKED =
   "because a group's position fell after it, so the service may have restarted empty: restore that backup, or delete it if you do not need it";
+const HOW_TO_RELEASE = "join each such group when the service starts, or name it in `--except` to let that backup go";
 
 export const backup = defineCommand({
   name: "backup",
@@ -124,6 +126,10 @@ function planAll(call: Call, keep: string | undefined, except: readonly string[]
     const writeAndRotate = async (): ReturnType<typeof rotate> => {
       const rotated = await rotate(path, Number(keep), write);
       for (const folder of rotated.marked) output.note(`mosaik: keeping ${folder}, ${WHY_MARKED}`);
+      for (const { folder, groups } of rotated.lastCopies)
+        output.note(
+          `mosaik: keeping ${folder}, because it has the last backup of ${quoted(groups)}: ${HOW_TO_RELEASE}`,
+        );
       return rotated;
     };
     const written = await (keep === undefined ? write(path) : writeAndRotate()).catch((error) => {

@@ -1,5 +1,5 @@
 /** Picks the point to restore, and reports what the operator should know about that choice. */
-import { fallenGroups } from "../backup/manifest.ts";
+import { fallenGroups, hasGroup, quoted } from "../backup/manifest.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
@@ -41,19 +41,34 @@ export async function choosePoint(
     if (typeof before === "number" && startMsOf(id) > before) continue;
     const point = await series.readPoint(id);
     if (typeof before === "number" && Date.parse(point.completedAt) > before) continue;
-    if (before === undefined && point.missing.length > 0 && id !== series.ids[0]) {
-      const text = `the backup from ${point.backup.createdAt} lacks ${quoted(point.missing)}, so the one before it is used`;
-      output.note(`mosaik: ${text}. ${howToRestore(point)}`);
-      continue;
-    }
-    await warnOfEarlierPoints(series, point, output);
-    return point;
+    const chosen = before === undefined ? await chooseDefault(series, point, output) : point;
+    await warnOfEarlierPoints(series, chosen, output);
+    return chosen;
   }
   const text =
     series.ids.length > 0
       ? `no backup ${typeof before === "string" ? "has that id" : "was complete by that time"}: ${describeRange(series)}`
       : `${describeRange(series)}${series.files.size > 0 ? ", but is not empty" : ""}: check its name`;
   throw new CliFailure(EXIT.no, "no-backup", `${text}. Nothing was changed`);
+}
+
+/** Goes back by at most one point, because each point lacks a group if the service keeps closing groups. */
+async function chooseDefault(
+  series: SeriesReader,
+  latest: SeriesPoint,
+  output: Pick<Output, "note">,
+): Promise<SeriesPoint> {
+  const previousId = series.ids.at(-2);
+  if (latest.missing.length === 0 || previousId === undefined) return latest;
+  const previous = await series.readPoint(previousId);
+  // A second command may have stored that point, and missed the same groups.
+  const regained = latest.missing.filter((group) => hasGroup(previous.backup, group));
+  if (regained.length === 0) return latest;
+  const added = latest.backup.groups.map(({ name }) => name).filter((name) => !hasGroup(previous.backup, name));
+  const text = `the backup from ${latest.backup.createdAt} lacks ${quoted(regained)}, so the one before it is used`;
+  const loss = added.length > 0 ? `, although that one lacks ${quoted(added)}` : "";
+  output.note(`mosaik: ${text}${loss}. To restore the latest instead, pass ${beforeOption(latest.id)}`);
+  return previous;
 }
 
 /** @throws `CliFailure` if two services write to the series, unless the operator has chosen a time */
@@ -88,8 +103,4 @@ async function warnOfEarlierPoints(
 
 function howToRestore({ id }: SeriesPoint): string {
   return `To restore it instead, pass ${beforeOption(id)}`;
-}
-
-function quoted(groups: readonly string[]): string {
-  return groups.map((group) => `\`${group}\``).join(", ");
 }

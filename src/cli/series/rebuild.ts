@@ -1,6 +1,7 @@
 /** Turns a point back into the files of a plain backup. */
 import { promises as files, writeSync } from "node:fs";
 import { join } from "node:path";
+import { quoted } from "../backup/manifest.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
 import { readFile } from "../restore/entries.ts";
@@ -50,10 +51,10 @@ export async function explainDamage(
     try {
       const point = await series.readPoint(id);
       const { backup, completedAt, missing } = point;
-      if (missing.length > 0) continue;
       if (chosen !== undefined && isOtherHistory(point, chosen.backup.groups) && rivals.length > 0) continue;
       await series.verify(id);
-      const fix = `The last good backup is from ${backup.createdAt}: pass ${beforeOption(id)}`;
+      const lacks = missing.length > 0 ? `, but lacks ${quoted(missing)}` : "";
+      const fix = `The last good backup is from ${backup.createdAt}${lacks}: pass ${beforeOption(id)}`;
       return new CliFailure(EXIT.no, damage.code, `${text}. ${fix}`, { lastGood: completedAt });
     } catch (error) {
       if (!(error instanceof SeriesDamage)) throw error;

@@ -1,7 +1,7 @@
 /** Adds points to a series. Each builds on this writer's previous one, so a second writer cannot damage it. */
 import { join } from "node:path";
 import type { BackupGroup } from "../../operate/index.ts";
-import { fallenGroups, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
+import { fallenGroups, hasGroup, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { listGroups } from "../backup/write-folder.ts";
 import { wrongUsage } from "../cli-failure.ts";
@@ -114,13 +114,15 @@ export class SeriesWriter {
   /** Deletes what has expired. Call it after `addPoint` has succeeded. */
   async expire(): Promise<void> {
     const { except, nowMs, keepDays } = this.#options;
-    // If the latest point lacks a group, a restore needs the one before it.
-    if (this.#series === undefined || this.#roundsSinceListing > 0 || this.#previous?.missing.length !== 0) return;
+    const [series, latest] = [this.#series, this.#previous];
+    if (series === undefined || latest === undefined || this.#roundsSinceListing > 0) return;
     // A service may join a group only on demand, so a missing group may still have data.
-    const neededIds = this.#previous.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
+    const neededIds = latest.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
     neededIds.push(...findConflict(this.#outline).neededIds);
-    for (const id of await expireChains(this.#series, this.#previous.id, neededIds, nowMs(), keepDays))
-      this.#reportMark(id, "a group");
+    // A default restore then takes the point before it, which a second command may have stored.
+    if (latest.missing.length > 0) neededIds.push(...series.ids.filter((id) => id < latest.id).slice(-1));
+    for (const id of await expireChains(series, latest.id, neededIds, nowMs(), keepDays))
+      this.#reportMark(id, "it may have the only copy of a group that has restarted empty, or is no longer joined");
   }
 
   async #list(): Promise<SeriesReader> {
@@ -225,15 +227,26 @@ export class SeriesWriter {
       // A history that returns has not restarted empty, and restoring its rival would lose writes. The conflict has its own warning.
       const hasReturned = isOther && this.#outline.some((known) => isSameHistory(known, groups));
       if (hasReturned) this.#reportedMarks.add(point.id);
-      else this.#reportMark(point.id, `\`${fallen}\``);
+      else
+        this.#reportMark(
+          point.id,
+          `the position of \`${fallen}\` fell after it, so the service may have restarted empty`,
+        );
     }
   }
 
-  #reportMark(id: string, group: string): void {
+  /** Marks the points of the groups for which the manifest has no more space, because expiry would no longer know of them. */
+  async #markUnlisted(unlisted: PointContent["lastSeen"]): Promise<void> {
+    const { destination, except } = this.#options;
+    const text = "This is the last backup of a group that is no longer joined. Delete this file to let it expire.\n";
+    for (const id of new Set(unlisted.filter(({ group }) => !except.includes(group)).map((one) => one.id)))
+      await destination.put(markName(id), Buffer.from(text));
+  }
+
+  #reportMark(id: string, reason: string): void {
     if (this.#reportedMarks.has(id)) return;
     this.#reportedMarks.add(id);
     const { output, destination } = this.#options;
-    const reason = `the position of ${group} fell after it, so the service may have restarted empty`;
     const fix = `restore it with ${beforeOption(id)}, or delete ${markName(id)} in ${destination.label} to let it expire`;
     output.note(`mosaik: keeping the backup from ${startTimeOf(id)}, because ${reason}: ${fix}`);
   }
@@ -270,6 +283,8 @@ export class SeriesWriter {
   ): Promise<SeriesPoint> {
     const { destination, nowMs, output } = this.#options;
     const [base] = this.#chain;
+    const { missing, lastSeen } = findAbsentGroups(this.#previous, backup);
+    await this.#markUnlisted(lastSeen.slice(0, -LAST_SEEN_MAX));
     const bytes = encodePoint({
       id,
       completedAt: new Date(nowMs()).toISOString(),
@@ -277,7 +292,8 @@ export class SeriesWriter {
       base: base === undefined ? null : { id: base.id, sha256: base.sha256 },
       backup,
       pages: groups.map(({ pages }) => pages),
-      ...findAbsentGroups(this.#previous, backup),
+      missing,
+      lastSeen: lastSeen.slice(-LAST_SEEN_MAX),
     });
     const point = decodePoint(id, bytes);
     await destination.put(manifestName(id), bytes);
@@ -287,13 +303,11 @@ export class SeriesWriter {
     this.#outline = [...this.#outline, point];
     this.#unlistedIds.push(id);
     for (const group of point.missing)
-      output.note(`mosaik: this backup lacks \`${group}\`, which the previous one has: the node may still be starting`);
+      output.note(
+        `mosaik: this backup lacks \`${group}\`, which the previous one has: the node has closed it, or is still starting`,
+      );
     return point;
   }
-}
-
-function hasGroup({ groups }: Pick<Manifest, "groups">, group: string): boolean {
-  return groups.some(({ name }) => name === group);
 }
 
 function findAbsentGroups(
@@ -305,7 +319,7 @@ function findAbsentGroups(
   const stillGone = previous.lastSeen.filter(({ group }) => !hasGroup(backup, group));
   return {
     missing: gone.filter((name) => !backup.except?.includes(name)),
-    lastSeen: [...stillGone, ...gone.map((group) => ({ group, id: previous.id }))].slice(-LAST_SEEN_MAX),
+    lastSeen: [...stillGone, ...gone.map((group) => ({ group, id: previous.id }))],
   };
 }
 

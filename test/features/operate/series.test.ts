@@ -6,8 +6,9 @@ import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { after, it } from "node:test";
 import { wrongUsage } from "../../../src/cli/cli-failure.ts";
-import { DAY_MS, newPointId, pagesName } from "../../../src/cli/series/names.ts";
+import { DAY_MS, manifestName, newPointId, pagesName } from "../../../src/cli/series/names.ts";
 import { PAGE_BYTES } from "../../../src/cli/series/pages.ts";
+import { encodePoint } from "../../../src/cli/series/point.ts";
 import { type RoundSchedule, repeatRounds } from "../../../src/cli/series/rounds.ts";
 import { withWorkFolder } from "../../../src/cli/series/work-folder.ts";
 import { freeBytes } from "../../../src/storage/file/index.ts";
@@ -194,6 +195,79 @@ it("keeps the last backup of a missing group, and warns with each full backup, u
   equal((await shop.restore(last.completedAt)).orders, "first");
   await shop.add("without jobs", shop.newWriter(["jobs"]));
   equal(shop.has(last), false);
+});
+
+it("goes back by only one point if a group closes before each, and names what that one lacks", async () => {
+  const shop = new Shop(home);
+  for (const game of ["chess", "go", "darts"]) shop.set(game, game);
+  await shop.add();
+  for (const game of ["chess", "go", "darts"]) {
+    shop.groups.delete(game);
+    if (game === "darts") shop.set("pool", "pool");
+    await shop.add(`without ${game}`);
+  }
+  const { orders, text } = await shop.restore();
+  equal(orders, "without go");
+  match(text, /lacks `darts`, so the one before it is used, although that one lacks `pool`/);
+  deepEqual(text.match(/`\w+`(?=, which the chosen one lacks)/g), ["`chess`", "`go`"]);
+
+  const { id } = await shop.add("damaged");
+  rmSync(join(shop.folder, pagesName(id, 2)));
+  const damaged = await shop.restore();
+  match(damaged.text, /The last good backup .* but lacks `darts`/);
+  equal((await shop.restore(/last good.*--before (.*)`/.exec(damaged.text)?.[1])).orders, "without darts");
+});
+
+it("stays at the latest point if a second command's point before it lacks the same group", async () => {
+  const shop = new Shop(home);
+  const other = shop.newWriter();
+  await shop.add();
+  await shop.add("second", other);
+  shop.groups.delete("jobs");
+  await shop.add("third");
+  await shop.add("fourth", other);
+  const { orders, text } = await shop.restore();
+  equal(orders, "fourth");
+  match(text, /has `jobs`, which the chosen one lacks/);
+});
+
+it("expires old points although the latest lacks a group, but none that a restore or a missing group needs", async () => {
+  const shop = new Shop(home);
+  const other = shop.newWriter();
+  const addLater = (orders: string, writer = shop.writer) => {
+    shop.nowMs += 2 * DAY_MS;
+    return shop.add(orders, writer);
+  };
+  for (const game of ["chess", "go"]) shop.set(game, game);
+  const points = [await addLater("old"), await addLater("last of chess")];
+  shop.groups.delete("chess");
+  points.push(await addLater("old"), await addLater("last of go"), await addLater("default", other));
+  shop.groups.delete("go");
+  shop.nowMs += 30 * DAY_MS;
+  await shop.add("latest");
+  deepEqual(
+    points.map((point) => shop.has(point)),
+    [false, true, false, true, true],
+  );
+  equal((await shop.restore()).orders, "default");
+});
+
+it("keeps the last backup of a missing group even if a thousand others have closed since", async () => {
+  const shop = new Shop(home);
+  const last = await shop.add();
+  shop.groups.delete("jobs");
+  shop.nowMs += 2 * DAY_MS;
+  const { sha256: _digest, ...point } = await shop.add("second");
+  const games = Array.from({ length: 1_000 }, (_, at) => ({ group: `game-${at}`, id: point.id }));
+  writeFileSync(
+    join(shop.folder, manifestName(point.id)),
+    encodePoint({ ...point, lastSeen: [...point.lastSeen, ...games] }),
+  );
+  shop.writer = shop.newWriter();
+  equal((await shop.add("third")).lastSeen.length, 1_000);
+  shop.nowMs += 30 * DAY_MS;
+  await shop.add("fourth");
+  equal((await shop.restore(last.id)).orders, "first");
 });
 
 it("rejects an empty `--into`, as from an unset variable", async () => {
