@@ -3,7 +3,7 @@ import { checkAnyAnswered, finalFailureOf, membersIn, ReadError } from "./collec
 import { REFUSAL } from "./frames.ts";
 import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
-import { RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
+import { BackupError, RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
 import type { ReceivedReport, Surveyor } from "./survey.ts";
 
 export interface BackupNode {
@@ -12,6 +12,8 @@ export interface BackupNode {
   readonly backup: RemoteBackup;
   /** For a backup of all groups: those that only other nodes of the network have. */
   readonly otherGroups: readonly string[];
+  /** For a backup of all groups: those that the node has closed since its report. */
+  readonly closedGroups: readonly string[];
 }
 
 const TOO_OLD = "runs a version before 0.7.0: back up on its host, with `--data-dir`";
@@ -47,8 +49,9 @@ export async function chooseBackupNode(
     const backup = link && new RemoteBackup(link, options);
     try {
       if (backup === undefined) throw new VisitError("silent", "does not answer any more");
-      for (const group of wanted) await backup.prove(group).catch((cause) => throwFor(labels.get(group), cause));
-      return { name: nameOf(id), backup, otherGroups };
+      const closedGroups = await proveAll(backup, wanted, labels);
+      if (backup.groups.length === 0) throw new VisitError("silent", `has closed ${closedGroups.join(", ")}`);
+      return { name: nameOf(id), backup, otherGroups, closedGroups };
     } catch (cause) {
       backup?.close();
       if (!(cause instanceof VisitError)) throw cause;
@@ -57,6 +60,24 @@ export async function chooseBackupNode(
   }
   const spread = `no node has all of ${wanted.map((id) => labels.get(id)).join(", ")}: pass one node as \`--at\``;
   throw new ReadError("not-read", reasons.join("; ") || spread);
+}
+
+/** @returns the labels of the groups that the node has closed */
+async function proveAll(
+  backup: RemoteBackup,
+  groups: readonly UniqueId[],
+  labels: ReadonlyMap<UniqueId, string>,
+): Promise<readonly string[]> {
+  const closed: string[] = [];
+  for (const group of groups) {
+    const label = labels.get(group) ?? "";
+    await backup.prove(group).catch((cause) => (isClosed(cause) ? closed.push(label) : throwFor(label, cause)));
+  }
+  return closed;
+}
+
+function isClosed(cause: unknown): boolean {
+  return cause instanceof BackupError && cause.code === "no-group";
 }
 
 /** Maps each group of these nodes to its name, or to its short id if the name is hidden. */
@@ -79,7 +100,7 @@ function rankNodes(reports: readonly ReceivedReport[], wanted: readonly string[]
     .map(({ report }) => report);
 }
 
-function throwFor(group: string | undefined, cause: unknown): never {
+function throwFor(group: string, cause: unknown): never {
   const final = cause instanceof VisitError ? finalFailureOf(cause) : undefined;
-  throw final === undefined ? cause : new ReadError(final, group ?? "");
+  throw final === undefined ? cause : new ReadError(final, group);
 }

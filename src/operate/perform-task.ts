@@ -1,4 +1,4 @@
-import type { GroupRegistry, JoinedMember } from "../groups/index.ts";
+import { type GroupRegistry, isClosedByApplication, type JoinedMember } from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import {
   backUp,
@@ -37,7 +37,7 @@ export async function* performTask(
   request: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
-  const { task, group, node: voter, isForced = false, timeoutMs = 0, body = "", outbox, intervalMs = 0 } = request;
+  const { task, group, node: voter, isForced = false, timeoutMs = 0, body = "" } = request;
   if (task === "find-for-restore") return findForRestore(node, group);
   if (task === "list-groups") return { network: node.networkName, groups: node.groups.members.map(backupGroupOf) };
   if (task === "plan-leave") return planLeave(node);
@@ -45,15 +45,12 @@ export async function* performTask(
   const joined = findGroup(node, group);
   switch (task) {
     case "backup":
-      checkBackupClient(joined, request.knowsEmits);
-      return yield* backUp(joined, signal);
+    case "read-revision":
+    case "control-outbox":
+      return yield* performBackupStep(node, joined, request, signal);
     case "complete-backup":
       completeBackup(node, joined, request.hasConflict);
       return { group };
-    case "read-revision":
-      return { revision: await readRevision(node, joined, intervalMs, signal) };
-    case "control-outbox":
-      return controlOutbox(node, joined, outbox, signal);
     case "read-sql":
     case "write-sql":
       return yield* runSql(joined, body, task === "read-sql");
@@ -67,6 +64,24 @@ export async function* performTask(
       return planRemoval(node, joined, voter ?? "");
     case "remove":
       return remove(node, joined, voter ?? "", { timeoutMs, signal });
+  }
+}
+
+/** A group that closes meanwhile can fail a step in many ways, so all of them become `no-group`, as if it had closed a moment earlier. */
+async function* performBackupStep(
+  node: OperatedNode,
+  joined: JoinedMember,
+  { task, outbox, intervalMs = 0, knowsEmits }: OperatorRequest,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, object, void> {
+  try {
+    if (task === "read-revision") return { revision: await readRevision(node, joined, intervalMs, signal) };
+    if (task === "control-outbox") return await controlOutbox(node, joined, outbox, signal);
+    checkBackupClient(joined, knowsEmits);
+    return yield* backUp(joined, signal);
+  } catch (cause) {
+    if (!isClosedByApplication(joined.member, node.groups.members)) throw cause;
+    throw new OperatorError("no-group", `this node has closed group \`${joined.name}\``);
   }
 }
 

@@ -25,6 +25,15 @@ export class GroupUnavailable extends CliFailure {
   }
 }
 
+/** True if a step failed because the application has closed the group. A node that is shutting down fails in other ways. */
+export function isGroupClosed(error: unknown): boolean {
+  return failureOf(error).code === "no-group";
+}
+
+export function ignoreClosed(error: unknown): undefined {
+  if (!isGroupClosed(error)) throw error;
+}
+
 export function withGroupFailures(source: GroupSource): GroupSource {
   return {
     controlOutbox: (group, request) => source.controlOutbox(group, request).catch((error) => throwFor(group, error)),

@@ -5,6 +5,8 @@ import { CliFailure } from "../cli-failure.ts";
 import { readFailureOf } from "../commands/get.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import type { ExceptedGroups } from "./excepted-groups.ts";
+import { ignoreClosed } from "./group-failure.ts";
+import { warnOfClosedGroups } from "./report.ts";
 import type { BackupSource } from "./source.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
@@ -41,7 +43,8 @@ export async function withNetworkSource<T>(
       );
     };
     node = await (settings.hasTimeout ? choose() : waitForAnyNode(choose, timeoutMs));
-    const { backup, otherGroups } = node;
+    const { backup, otherGroups, closedGroups } = node;
+    warnOfClosedGroups(output, closedGroups);
     if (otherGroups.length > 0)
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);
     return await work({
@@ -50,7 +53,9 @@ export async function withNetworkSource<T>(
       controlOutbox: (name, request) => backup.controlOutbox(name, request),
       read: (name) => backup.read(name),
       readRevision: (name, intervalMs) => backup.readRevision(name, intervalMs),
-      complete: (names, hasConflict) => backup.complete(names, hasConflict),
+      async complete(names, hasConflict) {
+        for (const name of names) await backup.complete([name], hasConflict).catch(ignoreClosed);
+      },
     });
   } catch (error) {
     if (node === undefined) throw choiceFailureOf(error, group, survey.adviceIfRefused);

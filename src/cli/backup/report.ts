@@ -2,6 +2,7 @@
 import type { CliCall } from "../cli-command.ts";
 import { failureOf } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
+import { quoted } from "./manifest.ts";
 import type { BackupSource } from "./source.ts";
 
 type Call = Pick<CliCall, "output" | "signals">;
@@ -33,6 +34,10 @@ export async function reportComplete(
     if (signals.asked.aborted) return;
     output.note(`mosaik: the backup is complete, but the node did not record its time: ${failureOf(error).message}`);
   }
+}
+
+export function warnOfClosedGroups(output: Pick<Output, "note">, groups: readonly string[]): void {
+  if (groups.length > 0) output.note(`mosaik: left out ${quoted(groups)}, which the node closed during the backup`);
 }
 
 export function warnOfMissingWrites(output: Output, subject: string, entriesLeftOut: number): void {

@@ -29,7 +29,7 @@ function startRotation(t: TestContext, keep: number) {
     // A folder is named after its millisecond.
     await sleep(2);
     const { folder, marked } = await rotate(parent, keep, (path) =>
-      writeFolder(source, path, { progress() {} }, except),
+      writeFolder(source, path, { progress() {}, note() {} }, except),
     );
     folders.push(folder);
     const kept = readdirSync(parent)

@@ -25,7 +25,7 @@ function write(folder: string, names = ["jobs"], network = "shop"): ReturnType<t
     readRevision: async () => undefined,
     complete: async () => {},
   };
-  return writeFolder(source, folder, { progress() {} });
+  return writeFolder(source, folder, { progress() {}, note() {} });
 }
 
 it("stores each group in a separate file, whatever its name, and rejects an edited manifest", async () => {

@@ -20,6 +20,7 @@ import {
   type ManifestGroup,
   storeFieldsOf,
 } from "./manifest.ts";
+import { warnOfClosedGroups } from "./report.ts";
 import { saveGroups } from "./save-groups.ts";
 import type { BackupSource } from "./source.ts";
 
@@ -37,7 +38,7 @@ export interface WrittenBackup extends Omit<Manifest, "version"> {
 export async function writeFolder(
   source: BackupSource,
   folder: string,
-  output: Pick<Output, "progress">,
+  output: Pick<Output, "progress" | "note">,
   except: readonly string[] = [],
 ): Promise<WrittenBackup> {
   const createdAt = new Date().toISOString();
@@ -69,11 +70,14 @@ export async function writeFolder(
   };
   const isNew = await claim(folder);
   try {
-    const saved = await saveGroups({ env: realEnv(), source: withGroupFailures(source), groups, save });
+    const { saved, closed } = await saveGroups({ env: realEnv(), source: withGroupFailures(source), groups, save });
+    for (const name of names)
+      if (!saved.some(({ file }) => file === name)) await files.rm(join(folder, name), { force: true });
     const content = { network, createdAt, groups: saved, ...(except.length > 0 && { except: [...new Set(except)] }) };
     const manifest = encodeManifest({ version: 1, ...content });
     await writeWholeFile(join(folder, MANIFEST_FILE), (write) => write(Buffer.from(manifest)));
     if (isNew) await realFileSystem().syncDirectory(dirname(resolve(folder)));
+    warnOfClosedGroups(output, closed);
     return { folder, ...content };
   } catch (error) {
     for (const name of [MANIFEST_FILE, ...names, CLAIM_FILE]) await files.rm(join(folder, name), { force: true });

@@ -7,7 +7,7 @@ import type { BackupGroup } from "../../operate/index.ts";
 import { writeAll } from "../atomic-file.ts";
 import { withGroupFailures } from "../backup/group-failure.ts";
 import { fileNameOf, type ManifestGroup, storeFieldsOf } from "../backup/manifest.ts";
-import { maySend, saveGroups } from "../backup/save-groups.ts";
+import { maySend, type SavedGroups, saveGroups } from "../backup/save-groups.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { PageDigests, PageEncoder } from "./pages.ts";
 import type { StoredPages } from "./point.ts";
@@ -41,7 +41,7 @@ export interface CaptureOptions {
   readonly folder: WorkFolder;
 }
 
-export async function captureGroups(options: CaptureOptions): Promise<readonly CapturedGroup[]> {
+export async function captureGroups(options: CaptureOptions): Promise<SavedGroups<CapturedGroup>> {
   const { groups, baselines, readRevision, folder } = options;
   const source = withGroupFailures(options.source);
   const baselineOf = (name: string): GroupBaseline | undefined => baselines.find(({ entry }) => entry.name === name);

@@ -1,7 +1,9 @@
 /** Adds points to a series. Each builds on this writer's previous one, so a second writer cannot damage it. */
 import { join } from "node:path";
 import type { BackupGroup } from "../../operate/index.ts";
+import { ignoreClosed } from "../backup/group-failure.ts";
 import { fallenGroups, hasGroup, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
+import { warnOfClosedGroups } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { listGroups } from "../backup/write-folder.ts";
 import { wrongUsage } from "../cli-failure.ts";
@@ -71,9 +73,9 @@ export class SeriesWriter {
 
   /** Resolves once the destination has the node's current state. @throws `CliFailure`; errors of `source` and the destination */
   async addPoint(source: BackupSource): Promise<SeriesRound> {
-    const { except, intervalMs, nowMs } = this.#options;
+    const { except, intervalMs, nowMs, output } = this.#options;
     const readRevision = async (group: string): Promise<string | undefined> =>
-      intervalMs === undefined ? undefined : source.readRevision(group, intervalMs);
+      intervalMs === undefined ? undefined : source.readRevision(group, intervalMs).catch(ignoreClosed);
     const first = await listGroups(source, except);
     // This also reports the interval, which the alert needs most if the destination is down.
     for (const { name } of first.groups) await readRevision(name);
@@ -83,18 +85,27 @@ export class SeriesWriter {
     await this.#checkChain(series, this.#preferOwnHistory(latest, first.groups));
     const startMs = nowMs();
     // The node may have joined more groups while the chain was read.
-    const { network, groups } = await listGroups(source, except);
+    const { network, groups: listed } = await listGroups(source, except);
     const newestId = [series.ids.at(-1) ?? [], this.#previous?.id ?? []].flat().sort().at(-1);
     const round = await withWorkFolder(async (folder) => {
-      const captured = await captureGroups({ source, groups, baselines: this.#baselines, readRevision, folder });
-      const isSame = captured.length === this.#baselines.length && captured.every(({ pages }) => pages === null);
+      const baselines = this.#baselines;
+      const { saved: captured, closed } = await captureGroups({
+        source,
+        groups: listed,
+        baselines,
+        readRevision,
+        folder,
+      });
+      warnOfClosedGroups(output, closed);
+      const groups = captured.map(({ entry }) => entry);
+      const isSame = captured.length === baselines.length && captured.every(({ pages }) => pages === null);
       if (isSame && intervalMs !== undefined && this.#isPreviousEnough(newestId, groups, startMs))
         return { point: undefined, groups: captured };
       const backup: Manifest = {
         version: 1,
         network,
         createdAt: new Date(startMs).toISOString(),
-        groups: captured.map(({ entry }) => entry),
+        groups,
         ...(except.length > 0 && { except }),
       };
       await this.#markIfFallen(series, latest, captured);

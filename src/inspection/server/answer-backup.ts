@@ -1,5 +1,5 @@
 import { type Logger, MosaikError } from "../../env/index.ts";
-import type { JoinedMember } from "../../groups/index.ts";
+import { isClosedByApplication, type JoinedMember } from "../../groups/index.ts";
 import { type BackupRequest, encodeBackupAnswer, REFUSAL } from "../frames.ts";
 import {
   checkRole,
@@ -44,6 +44,10 @@ export class BackupSession {
 
   /** @returns the answer in parts @throws ReadRefusal; the reason of `signal` */
   async answer(inspector: InspectorLink, request: BackupRequest, signal: AbortSignal): Promise<Iterable<Uint8Array>> {
+    const { groups } = this.#node;
+    // The application may have closed the group and joined it again since the transfer started.
+    const transferred = request.step === "next" ? this.#transfer?.member : undefined;
+    const member = transferred ?? groups.members.find(({ id }) => id === request.group)?.member;
     try {
       const joined = await this.#authorize(inspector, request);
       signal.throwIfAborted();
@@ -55,6 +59,9 @@ export class BackupSession {
     } catch (cause) {
       if (request.step === "next") this.end();
       signal.throwIfAborted();
+      const isDenied = cause instanceof ReadRefusal && cause.code !== REFUSAL.notHere;
+      if (!isDenied && isClosedByApplication(member, groups.members))
+        return encodeBackupAnswer({ error: { code: "no-group", message: "the node has closed the group" } });
       if (!MosaikError.is(cause)) throw cause;
       return encodeBackupAnswer({ error: { code: cause.code, message: cause.message } });
     }

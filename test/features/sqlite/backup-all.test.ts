@@ -128,6 +128,34 @@ it("a backup fails if the pause has no effect, or the database's backup is not c
     equal(await shop.waiting(), 0);
   }));
 
+for (const [closed, after, linked] of [
+  ["shipping", "mail", "books"],
+  ["mail", "shipping", "books"],
+  ["books", "mail", "mail"],
+] as const)
+  it(`a backup fails if the application closes \`${closed}\`, which an outbox links to a saved group`, () =>
+    withShop(async (sim, { node, dbs, groups, order }) => {
+      await order("first").then(() => sim.sleep(2_000));
+      const handle = { books: dbs[0], mail: groups[0], shipping: groups[1] }[closed];
+      const afterSave = async (group: string) => group === after && handle.close();
+      await rejects(
+        backUpAll(sim, node, { afterSave }),
+        new RegExp(`closed \`${closed}\`.* links it to \`${linked}\``),
+      );
+    }));
+
+it("a backup fails if a sender closes after its first delivery, but leaves out one that has delivered nothing", () =>
+  withShop(async (sim, { node, dbs: [books, tea], order }) => {
+    const withoutTea = await backUpAll(sim, node, { afterSave: () => tea.close() });
+    deepEqual(Object.keys(withoutTea), ["mail", "shipping", "books"]);
+    const afterSave = async (group: string): Promise<void> => {
+      if (group !== "mail") return;
+      await order("first").then(() => sim.sleep(2_000));
+      await books.close();
+    };
+    await rejects(backUpAll(sim, node, { afterSave }), /closed `books`/);
+  }));
+
 it("a slow backup keeps its pause until the database's backup starts, and that of a vanished caller expires", () =>
   withShop(async (sim, { node, order, waiting }) => {
     await order("first").then(() => sim.sleep(2_000));

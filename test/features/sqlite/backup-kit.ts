@@ -3,7 +3,13 @@ import { saveGroups } from "../../../src/cli/backup/save-groups.ts";
 import type { BackupSource } from "../../../src/cli/backup/source.ts";
 import type { GroupRegistry, JoinedMember } from "../../../src/groups/index.ts";
 import { internalsOf } from "../../../src/network/index.ts";
-import { backUp, backupGroupOf, controlOutbox, type OperatedNode } from "../../../src/operate/index.ts";
+import {
+  backupGroupOf,
+  type DeliveryMarks,
+  type OperatedNode,
+  type OperatorRequest,
+  performTask,
+} from "../../../src/operate/index.ts";
 import type { Sim, SimNode } from "../../../src/sim/index.ts";
 
 export type Backups = Readonly<Record<string, Uint8Array[]>>;
@@ -13,11 +19,11 @@ const membersOf = ({ network }: SimNode): readonly JoinedMember[] => (network.gr
 
 export function sourceOf(node: SimNode): Source {
   const { signal } = new AbortController();
-  const find = (group: string) => membersOf(node).find(({ name }) => name === group) as JoinedMember;
+  const perform = (request: OperatorRequest) => performTask(node.network as unknown as OperatedNode, request, signal);
   return {
-    controlOutbox: (group, request) =>
-      controlOutbox(node.network as unknown as OperatedNode, find(group), request, signal),
-    read: (group) => backUp(find(group), signal),
+    controlOutbox: async (group, outbox) =>
+      (await perform({ task: "control-outbox", group, outbox }).next()).value as DeliveryMarks,
+    read: (group) => perform({ task: "backup", group, knowsEmits: true }) as ReturnType<Source["read"]>,
   };
 }
 
@@ -33,7 +39,7 @@ export async function backUpAll(
   node: SimNode,
   { source = sourceOf(node), afterSave = (_group: string): Promise<unknown> => sim.sleep(1_500) } = {},
 ): Promise<Backups> {
-  const saved = await saveGroups({
+  const { saved } = await saveGroups({
     env: internalsOf(node.network).env,
     source,
     groups: membersOf(node).map(backupGroupOf),

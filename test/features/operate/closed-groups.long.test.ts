@@ -1,0 +1,136 @@
+// `backup --all` while the application closes groups, over the socket and over the network.
+import { deepEqual, match, rejects } from "node:assert/strict";
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, it, type TestContext } from "node:test";
+import { localSource } from "../../../src/cli/backup/local-source.ts";
+import { withNetworkSource } from "../../../src/cli/backup/network-source.ts";
+import type { BackupSource } from "../../../src/cli/backup/source.ts";
+import { writeFolder } from "../../../src/cli/backup/write-folder.ts";
+import { openDestination } from "../../../src/cli/destination/open-destination.ts";
+import { Output } from "../../../src/cli/output.ts";
+import { SeriesWriter } from "../../../src/cli/series/series-writer.ts";
+import { Settings } from "../../../src/cli/settings.ts";
+import { defineMachine, Network } from "../../../src/index.ts";
+import { RemoteBackup } from "../../../src/inspection/remote-backup.ts";
+import { openDatabase } from "../../../src/sqlite/index.ts";
+import { freePort } from "../../support/children.ts";
+import { callOf } from "./series-kit.ts";
+
+const Game = defineMachine("game", { state: () => ({ moves: 0 }), commands: { move: (game) => ++game.moves } });
+const home = mkdtempSync(join(tmpdir(), "mosaik-closed-"));
+const newFolder = (): string => mkdtempSync(join(home, "f"));
+after(() => rmSync(home, { recursive: true, force: true }));
+
+type Route = "data-dir" | "at";
+
+/** A backup saves `chess`, `darts` and `go` in that order. */
+async function startArcade(t: TestContext, route: Route) {
+  const node = { "data-dir": newFolder(), at: `127.0.0.1:${await freePort()}` };
+  const network = await Network.create("arcade", { dataDir: node["data-dir"], expect: 1, listen: node.at });
+  t.after(() => network.close());
+  const play = async (name: string) => {
+    const game = network.groups.join(name, { machine: Game });
+    await game.execute("move");
+    return game;
+  };
+  const [chess, darts, go] = await Promise.all([play("chess"), play("darts"), play("go")]);
+  const notes: string[] = [];
+  const stream = { write: (text: string) => notes.push(text) };
+  const output = new Output(false, { stdout: stream, stderr: stream });
+  const call = { ...callOf(), output, settings: new Settings({ [route]: node[route], network: "arcade" }, {}) };
+  const withSource = <T>(work: (source: BackupSource) => Promise<T>): Promise<T> =>
+    route === "at" ? withNetworkSource(call, undefined, work) : work(localSource(call));
+  const folder = join(newFolder(), "saved");
+  /** @param events - what happens at `before GROUP`, and at `during GROUP`, once its first bytes have arrived */
+  const backUp = (events: Events) =>
+    withSource(async (source) => {
+      const names = (await writeFolder(withEvents(source, events), folder, output)).groups.map(({ name }) => name);
+      await source.complete(names);
+      return names;
+    });
+  return { network, node, chess, darts, go, notes, output, folder, withSource, backUp };
+}
+
+type Events = Readonly<Record<string, () => Promise<unknown>>>;
+
+function withEvents(source: BackupSource, events: Events): BackupSource {
+  async function* read(name: string): ReturnType<BackupSource["read"]> {
+    await events[`before ${name}`]?.();
+    const pieces = source.read(name);
+    let next = await pieces.next();
+    await events[`during ${name}`]?.();
+    for (; next.done !== true; next = await pieces.next()) yield next.value;
+    return next.value;
+  }
+  return { ...source, read };
+}
+
+for (const route of ["data-dir", "at"] as const)
+  describe(`with --${route}`, { concurrency: true }, () => {
+    it("leaves out a group that closes before its turn, and keeps one that closes after it", async (t) => {
+      const { network, chess, darts, backUp, notes, folder } = await startArcade(t, route);
+      deepEqual(await backUp({ "before darts": () => Promise.all([chess.close(), darts.close()]) }), ["chess", "go"]);
+      deepEqual(notes, ["mosaik: left out `darts`, which the node closed during the backup\n"]);
+      deepEqual(readdirSync(folder).sort(), ["chess.backup", "go.backup", "manifest.json"]);
+      match(network.metrics(), /^mosaik_group_backup_timestamp_seconds.*"go".* [1-9]/m);
+    });
+
+    it("leaves out a database that closes during its transfer, and a saved group that can no longer confirm its marks", async (t) => {
+      const { network, chess, backUp, notes, folder } = await startArcade(t, route);
+      const db = openDatabase(network, "scores", { migrations: ["CREATE TABLE scores (replay BLOB)"] });
+      await db.query("INSERT INTO scores VALUES (zeroblob(8000000))");
+      const events = { "before scores": () => chess.close(), "during scores": () => db.close() };
+      deepEqual(await backUp(events), ["darts", "go"]);
+      match(notes.join(), /left out `chess`, `scores`/);
+      deepEqual(readdirSync(folder).sort(), ["darts.backup", "go.backup", "manifest.json"]);
+    });
+
+    it("fails if the node is closing, or if no group remains", async (t) => {
+      const closing = await startArcade(t, route);
+      const shutDown = () => Promise.race([closing.network.close(), closing.darts.closed]);
+      await rejects(closing.backUp({ "before darts": shutDown }));
+      const { chess, darts, go, backUp, folder } = await startArcade(t, route);
+      await rejects(backUp({ "before chess": () => Promise.all([chess, darts, go].map((game) => game.close())) }));
+      deepEqual([existsSync(closing.folder), existsSync(folder)], [false, false]);
+    });
+
+    it("counts a group that a series has left out as missing", async (t) => {
+      const { darts, withSource, output, notes } = await startArcade(t, route);
+      const destination = openDestination(newFolder(), {}, new AbortController().signal);
+      const writer = new SeriesWriter({
+        destination,
+        except: [],
+        keepDays: 7,
+        intervalMs: 1e3,
+        output,
+        nowMs: Date.now,
+      });
+      await withSource((source) => writer.addPoint(source));
+      const { point } = await withSource((source) => {
+        const readRevision: BackupSource["readRevision"] = async (name, intervalMs) => {
+          if (name === "darts") await darts.close();
+          return source.readRevision(name, intervalMs);
+        };
+        return writer.addPoint({ ...source, readRevision });
+      });
+      deepEqual([point?.missing, point?.backup.groups.length], [["darts"], 2]);
+      match(notes.join(), /lacks `darts`/);
+    });
+  });
+
+it("leaves out a group that closes between the node's report and the first request", async (t) => {
+  const { darts, backUp, notes } = await startArcade(t, "at");
+  const { prove } = RemoteBackup.prototype;
+  t.mock.method(
+    RemoteBackup.prototype,
+    "prove",
+    async function (this: RemoteBackup, ...args: Parameters<typeof prove>) {
+      await darts.close();
+      return prove.apply(this, args);
+    },
+  );
+  deepEqual(await backUp({}), ["chess", "go"]);
+  match(notes.join(), /left out `darts`/);
+});
