@@ -32,10 +32,10 @@ Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--ye
     if (group === undefined) throw wrongUsage("GROUP is missing: mosaik discard GROUP, or mosaik discard --all");
     if (values.yes !== undefined && values.yes !== group)
       throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
-    const { discardGroup, findGroupFolders } = await import("../restore/discard-groups.ts");
+    const { discardGroup, findFolders } = await import("../restore/discard-groups.ts");
     const dataDir = resolve(settings.requireDataDir());
     if (values.yes === undefined) {
-      const { folders } = findGroupFolders(dataDir, settings.requireNetwork(), group);
+      const { folders } = await findFolders(dataDir, settings.requireNetwork(), group);
       output.print({ group, folders }, folders.join("\n") || `${group} has already been discarded`);
       if (!output.isJson) output.note("mosaik: nothing was changed, because `--yes GROUP` is missing");
       // A script that omits the option must not mistake the list for success.
@@ -56,7 +56,7 @@ async function discardEverything(
   const dataDir = resolve(settings.requireDataDir());
   const none = `${dataDir} has no groups`;
   if (confirmed === undefined) {
-    const folders = findAllFolders(dataDir);
+    const folders = await findAllFolders(dataDir);
     output.print({ folders }, folders.join("\n") || none);
     if (!output.isJson) output.note("mosaik: nothing was changed, because `--yes NETWORK` is missing");
     return process.stdin.isTTY ? EXIT.done : EXIT.usage;

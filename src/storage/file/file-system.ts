@@ -49,6 +49,8 @@ export interface FileSystem {
   rename(from: string, to: string): Promise<void>;
   /** Removes a file, if it exists. */
   remove(path: string): Promise<void>;
+  /** Removes a folder with its content, if it exists. Not atomic. */
+  removeFolder(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
   /** The disk space available to this user in a folder. Undefined if the system does not report it. Never rejects. */
   freeBytes(path: string): Promise<number | undefined>;

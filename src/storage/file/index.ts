@@ -13,6 +13,7 @@
 
 export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
 export { lockDirectory } from "./directory-lock.ts";
+export { findGroupFolders, GROUP_FOLDERS, type GroupFolders, moveAside } from "./discard-group.ts";
 export { type FileLocation, type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
 export { groupsIn, hasBegun } from "./list-stored-groups.ts";
 export { freeBytes, isSameFile, realFileSystem } from "./real-file-system.ts";

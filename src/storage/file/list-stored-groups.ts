@@ -1,5 +1,6 @@
 /** Inspects the stores of a data directory without changing them, even while a node is using it. */
 import type { UniqueId } from "../../identity/index.ts";
+import { isStoredName } from "./file-names.ts";
 import { codeOf, type FileSystem } from "./file-system.ts";
 import { CorruptStoreError, recover } from "./recovery.ts";
 import { GROUPS, STAGED } from "./store-folder.ts";
@@ -26,7 +27,14 @@ export async function hasBegun(files: FileSystem, directory: string, group: Uniq
   return false;
 }
 
-async function listOf(files: FileSystem, folder: string): Promise<readonly string[]> {
+/** Like `hasBegun`, but reads at most one segment. A store with more counts, because a group has probably used it. @throws errors of the file system */
+export async function hasState(files: FileSystem, directory: string, group: UniqueId): Promise<boolean> {
+  const names = await listOf(files, `${directory}/${GROUPS}/${group}`);
+  return names.filter(isStoredName).length > 1 || hasBegun(files, directory, group);
+}
+
+/** Lists a folder that may be missing. */
+export async function listOf(files: FileSystem, folder: string): Promise<readonly string[]> {
   try {
     return await files.list(folder);
   } catch (cause) {

@@ -239,6 +239,9 @@ export function realFileSystem(run: JobRunner = onNodePool, syncs?: DurationHist
     remove: async (path) => {
       await one("unlink", path).catch((cause: unknown) => expect(cause, "ENOENT"));
     },
+    removeFolder: async (path) => {
+      await run({ calls: [["rm", path, { recursive: true, force: true }]], isBulk: true });
+    },
     syncDirectory: (path) => syncDirectory(one, path),
     freeBytes: (path) => freeBytes(path, run),
   };

@@ -17,7 +17,9 @@ const REASON_CHARACTERS_MAX = 1_000;
 export const GROUPS = "groups";
 export const STAGED = "successors";
 /** Has an empty file for each group whose store was damaged. It is outside `aside`, which operators empty. */
-const LOST = "lost";
+export const LOST = "lost";
+/** Has the stores that were quarantined or discarded. */
+export const ASIDE = "aside";
 
 /** The stores of one data directory. */
 export interface StorePlace {
@@ -207,7 +209,7 @@ async function makeFolders({ files, directory }: StorePlace, kind: string, group
 async function quarantine(place: StorePlace, group: UniqueId, reason: string): Promise<string> {
   const { files, directory } = place;
   const folder = folderOf(place, group);
-  const aside = `${directory}/aside`;
+  const aside = `${directory}/${ASIDE}`;
   await files.makeDirectory(aside);
   await files.makeDirectory(`${directory}/${GROUPS}`);
   await files.syncDirectory(directory);

@@ -13,6 +13,7 @@ export type NodeFiles = Pick<
   | "read"
   | "readdir"
   | "rename"
+  | "rm"
   | "stat"
   | "statfs"
   | "unlink"
@@ -34,6 +35,7 @@ export type SystemCall =
   | readonly ["write", descriptor: number, position: number, bytesPerCall: number]
   | readonly ["mkdir", path: string, mode: number]
   | readonly ["readdir" | "stat" | "statfs" | "unlink", path: string]
+  | readonly ["rm", path: string, options: nodeFs.RmOptions]
   | readonly ["rename", from: string, to: string];
 
 /** The most bytes that one job reads or writes. */

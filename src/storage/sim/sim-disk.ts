@@ -191,6 +191,15 @@ export class SimDisk implements NodeDisk {
     else this.#images.set(group, image);
   }
   /** @internal */
+  get groups(): readonly UniqueId[] {
+    return [...this.#images.keys()].sort();
+  }
+  /** @internal @returns whether the group had a store */
+  discard(group: UniqueId): boolean {
+    this.#folders.delete(group);
+    return this.#images.delete(group);
+  }
+  /** @internal */
   attach(storage: SimStorage): void {
     this.#open.add(storage);
   }
@@ -202,12 +211,23 @@ export class SimDisk implements NodeDisk {
 
 /** Opens the stores for one process of a node on its disk. */
 export function simStorageFactory(disk: SimDisk, env: Env): StorageFactory {
+  const sync = async (what: string): Promise<void> => {
+    await new Promise<void>((resolve) => env.after(disk.drawDelayUs() / 1000, resolve));
+    if (!disk.step(what)) throw ioError(disk);
+  };
   return {
     isDurable: true,
     simulatedFiles: (groupId) => disk.filesOf(groupId, env),
+    stored: {
+      list: async () => disk.groups,
+      hasState: async (group) => disk.image(group)?.incarnation !== undefined,
+      discard: async (group) => {
+        await sync("discard");
+        return disk.discard(group);
+      },
+    },
     open: async (group) => {
-      await new Promise<void>((resolve) => env.after(disk.drawDelayUs() / 1000, resolve));
-      if (!disk.step("open")) throw ioError(disk);
+      await sync("open");
       disk.takeReserve();
       let image = disk.image(group);
       if (image === undefined) {

@@ -1,8 +1,8 @@
 import type { Env, SeededRandom } from "../../../src/env/index.ts";
-import { ID_BYTES } from "../../../src/identity/index.ts";
+import { ID_BYTES, type UniqueId } from "../../../src/identity/index.ts";
 import type { FileSystem, SegmentSizes } from "../../../src/storage/file/index.ts";
 import { fileStorageFactory } from "../../../src/storage/file/index.ts";
-import type { StorageFactory } from "../../../src/storage/index.ts";
+import type { StorageFactory, StoredGroups } from "../../../src/storage/index.ts";
 import {
   type CrashEffect,
   type NodeDisk,
@@ -20,6 +20,7 @@ const DIRECTORY = "/data";
 /** Small sizes, so that a run uses many segments. */
 const SIZES: SegmentSizes = { bytesMin: 16 * 1024, bytesMax: 64 * 1024, reserveBytes: 4 * 1024 };
 const SYNCS = /^sync/;
+const STORE_FOLDER = /^\/data\/groups\/(\w+)$/;
 const STORED = /\/groups\/.*\/(log|snapshot)-/;
 
 /** A simulated disk with the product's own stores on simulated files. */
@@ -58,8 +59,12 @@ export class FileDisk implements NodeDisk {
   }
 
   storage(env: Env): StorageFactory {
+    const factory = fileStorageFactory(env, this.filesOf(env), DIRECTORY, { sizes: this.#sizes });
+    // A node lists its stores while it starts, which takes no time and never fails in the simulator.
+    const list = async () => this.files.paths().flatMap((path) => (STORE_FOLDER.exec(path)?.[1] as UniqueId) ?? []);
     return {
-      ...fileStorageFactory(env, this.filesOf(env), DIRECTORY, { sizes: this.#sizes }),
+      ...factory,
+      stored: { ...(factory.stored as StoredGroups), list },
       simulatedFiles: (groupId) => this.#databaseFiles(env, groupId),
     };
   }

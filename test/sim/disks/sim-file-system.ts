@@ -201,6 +201,7 @@ export class SimFileSystem implements FileSystem {
       list: (path) => alive(() => this.list(path)),
       rename: (from, to) => alive(() => this.rename(from, to)),
       remove: (path) => alive(() => this.remove(path)),
+      removeFolder: (path) => alive(() => this.removeFolder(path)),
       syncDirectory: (path) => alive(() => this.syncDirectory(path)),
       freeBytes: () => alive(() => this.freeBytes()),
     };
@@ -309,6 +310,13 @@ export class SimFileSystem implements FileSystem {
     });
   }
 
+  async removeFolder(path: string): Promise<void> {
+    const node = this.#folders.find(path);
+    if (node !== undefined && isFolder(node))
+      for (const name of [...node.now.keys()].sort()) await this.removeFolder(`${path}/${name}`);
+    await this.remove(path);
+  }
+
   syncDirectory(path: string): Promise<void> {
     return this.#io(`sync-directory ${path}`, () => this.#folders.sync(this.#folder(path)));
   }
@@ -414,7 +422,11 @@ export class SimFileSystem implements FileSystem {
     if (this.#steps === this.#crashAt) {
       const isDone = this.#random.chance(1, 2);
       this.#onStep(`${this.#steps} ${what}: ${this.#end} ${isDone ? "after" : "before"}`);
-      if (isDone) effect();
+      try {
+        if (isDone) effect();
+      } catch {
+        // The process dies before it sees the error.
+      }
       if (this.#end === "power") this.crash();
       else this.kill();
       return KILLED;
