@@ -17,6 +17,7 @@ import { DialError, type Endpoint, LinkRefused, type PeerAddress } from "../tran
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../wire/index.ts";
 import { NetworkAdmission, RuleWatches } from "./admission/index.ts";
 import {
+  BEST_EFFORT_FIELDS,
   Catalog,
   type DirectoryChange,
   isSameContent,
@@ -204,7 +205,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#gossipRunner.changeLocal(change);
     if (isSameContent(before, local.entry)) return;
     // No rule can see these sections, so they are no reason to redial the peers that have rejected this node.
-    if (change.consumers !== undefined || change.passiveGroups !== undefined) return;
+    if (BEST_EFFORT_FIELDS.some((field) => change[field] !== undefined)) return;
     onSelfChange();
     if (change.tickets !== undefined) this.retryRefused();
     if (change.relays !== undefined) this.#reachability.report();

@@ -1,7 +1,13 @@
 import { type Clock, LIMITS, mosaikError } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { RuleWatch, RuleWatchOptions } from "./admission/index.ts";
-import type { ConsumerCount, DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
+import {
+  type ConsumerCount,
+  type DirectoryChange,
+  type LocalEntry,
+  type PeerEntry,
+  storePrefixOf,
+} from "./catalog/index.ts";
 import type { BootstrapInquiry } from "./dialling/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
@@ -25,6 +31,8 @@ export interface PeerDirectory {
   isTooFar(id: PeerId): boolean;
   /** The other peers that advertise this group, by id. */
   inGroup(group: UniqueId): readonly PeerEntry[];
+  /** The other peers that advertise a store of this group which they have not joined, by id. */
+  withUnjoinedStore(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
   producing(stream: UniqueId): readonly PeerEntry[];
   /** The number of consumers of this stream that each peer advertises, including this node. Peers that are too far are left out. */
@@ -43,6 +51,8 @@ export interface PeerDirectory {
   withdrawGroup(group: UniqueId): void;
   /** Replaces `passiveGroups` in this node's entry, if it has space for them. */
   advertisePassiveGroups(groups: readonly UniqueId[]): void;
+  /** Replaces `unjoinedStores` in this node's entry with the last `LIMITS.entryUnjoinedStoresMax` of these, if it has space for them. */
+  advertiseUnjoinedStores(groups: readonly UniqueId[]): void;
   /**
    * Adds a stream to this node's entry, which goes to all neighbours at the end of the tick.
    * @throws `too-large` above `LIMITS.entryStreamsMax`, or if the whole entry is too large
@@ -176,6 +186,11 @@ export class Directory implements PeerDirectory {
     return this.#admittedEntries().filter((entry) => entry.groups.includes(group));
   }
 
+  withUnjoinedStore(group: UniqueId): readonly PeerEntry[] {
+    const prefix = storePrefixOf(group);
+    return this.#admittedEntries().filter((entry) => entry.unjoinedStores?.includes(prefix));
+  }
+
   producing(stream: UniqueId): readonly PeerEntry[] {
     return this.#admittedEntries().filter((entry) => entry.streams.includes(stream));
   }
@@ -220,6 +235,12 @@ export class Directory implements PeerDirectory {
 
   advertisePassiveGroups(passiveGroups: readonly UniqueId[]): void {
     if (!this.#driver().isClosed) this.#driver().changeLocal({ passiveGroups });
+  }
+
+  advertiseUnjoinedStores(groups: readonly UniqueId[]): void {
+    const unjoinedStores = groups.slice(-LIMITS.entryUnjoinedStoresMax).map(storePrefixOf).sort();
+    const isSame = unjoinedStores.join() === (this.self.unjoinedStores ?? []).join();
+    if (!isSame && !this.#driver().isClosed) this.#driver().changeLocal({ unjoinedStores });
   }
 
   advertiseStream(stream: UniqueId): void {

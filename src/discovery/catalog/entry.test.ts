@@ -15,6 +15,7 @@ import {
   peekEntry,
   signDeparture,
   signEntry,
+  storePrefixOf,
 } from "./entry.ts";
 import { LocalEntry } from "./local-entry.ts";
 import type { PeerEntry, SignedEntry } from "./types.ts";
@@ -226,6 +227,25 @@ test("passive groups are in section 6, which is dropped from an entry that needs
   const content = { groups, passiveGroups: groups };
   const full = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content }).entry;
   assert.deepEqual([full.groups.length, full.passiveGroups], [groups.length, undefined]);
+});
+
+test("unjoined stores are in section 7, which is the last one to be dropped", () => {
+  const entry = entryOf(1, { unjoinedStores: ["00000a0b", "fffefdfc"] });
+  const section = (list: string): Uint8Array => withSections([[7, Buffer.from(list, "hex")]]);
+  assert.deepEqual(encodeEntry(entry), section("0200000a0bfffefdfc"));
+  for (const more of ["", "0707"]) assert.deepEqual(decodeEntry(section(`0200000a0bfffefdfc${more}`), NETWORK), entry);
+
+  const prefixes = (length: number) => Array.from({ length }, (_, i) => storePrefixOf(id(`room ${i}`))).sort();
+  const tooMany = entryOf(1, { unjoinedStores: prefixes(LIMITS.entryUnjoinedStoresMax + 1) });
+  assert.throws(() => decodeEntry(encodeEntry(tooMany), NETWORK), DecodeError);
+
+  const groups = Array.from({ length: LIMITS.entryGroupsMax }, (_, i) => id(`group ${i}`));
+  const unjoinedStores = prefixes(LIMITS.entryUnjoinedStoresMax);
+  const entryWith = (content: object) =>
+    new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content }).entry;
+  const full = entryWith({ groups, passiveGroups: groups.slice(0, 200), unjoinedStores });
+  assert.deepEqual([full.passiveGroups, full.unjoinedStores], [undefined, unjoinedStores]);
+  assert.equal(entryWith({ groups, streams: groups.slice(0, 200), unjoinedStores }).unjoinedStores, undefined);
 });
 
 test("consumers are dropped from an entry that needs their space", () => {

@@ -37,6 +37,14 @@ const SECTION_RELAYS = 4;
 const SECTION_CONSUMERS = 5;
 /** Since 0.9.0. The section with the ids of `passiveGroups`. Later versions may append fields to the list. */
 const SECTION_PASSIVE_GROUPS = 6;
+/** Since 0.10.0. The section with `unjoinedStores`, as a list of 32-bit numbers. Later versions may append fields to the list. */
+const SECTION_UNJOINED_STORES = 7;
+const PREFIX_DIGITS = 8;
+
+/** A group's id as it appears in `unjoinedStores`. If two ids share it, a new group only waits needlessly. */
+export function storePrefixOf(group: UniqueId): string {
+  return group.slice(0, PREFIX_DIGITS);
+}
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
@@ -129,6 +137,11 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
     sections.push([SECTION_CONSUMERS, section]);
   }
   if (entry.passiveGroups !== undefined) sections.push([SECTION_PASSIVE_GROUPS, sectionOfIds(entry.passiveGroups)]);
+  if (entry.unjoinedStores !== undefined) {
+    const section = new ByteWriter();
+    writeList(section, entry.unjoinedStores, (prefix) => section.u32(Number.parseInt(prefix, 16)));
+    sections.push([SECTION_UNJOINED_STORES, section]);
+  }
   writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
   return writer.finish();
 }
@@ -165,6 +178,7 @@ export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
     ...readRelays(sections.get(SECTION_RELAYS)),
     ...readConsumers(sections.get(SECTION_CONSUMERS)),
     ...readPassiveGroups(sections.get(SECTION_PASSIVE_GROUPS)),
+    ...readUnjoinedStores(sections.get(SECTION_UNJOINED_STORES)),
   };
 }
 
@@ -265,6 +279,13 @@ function readConsumers(section: Uint8Array | undefined): Pick<PeerEntry, "consum
 
 function readPassiveGroups(section: Uint8Array | undefined): Pick<PeerEntry, "passiveGroups"> {
   return section === undefined ? {} : { passiveGroups: readIds(new ByteReader(section), LIMITS.entryGroupsMax) };
+}
+
+function readUnjoinedStores(section: Uint8Array | undefined): Pick<PeerEntry, "unjoinedStores"> {
+  if (section === undefined) return {};
+  const reader = new ByteReader(section);
+  const read = (): string => reader.u32().toString(16).padStart(PREFIX_DIGITS, "0");
+  return { unjoinedStores: requireAscending(readList(reader, LIMITS.entryUnjoinedStoresMax, 4, read), "stores") };
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

@@ -14,9 +14,10 @@ export {
   peekEntry,
   readTickets,
   signDeparture,
+  storePrefixOf,
   writeTickets,
 } from "./entry.ts";
-export { isSameContent, type LocalContent, LocalEntry, sortedTickets } from "./local-entry.ts";
+export { BEST_EFFORT_FIELDS, isSameContent, type LocalContent, LocalEntry, sortedTickets } from "./local-entry.ts";
 export { type SignatureCache, signatureCacheOf } from "./signature-cache.ts";
 export type {
   ConsumerCount,

@@ -14,6 +14,7 @@ export interface LocalContent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly UniqueId[];
   readonly passiveGroups?: readonly UniqueId[];
+  readonly unjoinedStores?: readonly string[];
   readonly streams: readonly UniqueId[];
   readonly consumers?: readonly ConsumerCount[];
   readonly services?: readonly UniqueId[];
@@ -32,6 +33,9 @@ const EMPTY: LocalContent = {
   streams: [],
   tickets: [],
 };
+
+/** No rule can see these fields. They are dropped in this order if the entry needs their space, so they never make a change fail. */
+export const BEST_EFFORT_FIELDS = ["passiveGroups", "consumers", "unjoinedStores"] as const;
 
 /** This node's own entry. Each change is signed with a strictly greater version. */
 export class LocalEntry {
@@ -106,11 +110,10 @@ export class LocalEntry {
   #signWithinSizeLimit(entry: PeerEntry): SignedEntry {
     const signed = signEntry(Object.freeze(entry), this.#identity);
     if (signed.bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) {
-      // These two are advertised only if there is space, so they never make a change fail.
-      const { passiveGroups, ...rest } = entry;
-      if (passiveGroups !== undefined) return this.#signWithinSizeLimit(rest);
-      const { consumers, ...required } = entry;
-      if (consumers !== undefined) return this.#signWithinSizeLimit(required);
+      for (const field of BEST_EFFORT_FIELDS) {
+        const { [field]: dropped, ...rest } = entry;
+        if (dropped !== undefined) return this.#signWithinSizeLimit(rest);
+      }
       throw mosaikError(
         "too-large",
         "this node's catalog entry is too large; use fewer or smaller tags, attributes or tickets",
@@ -133,6 +136,7 @@ function canonical(content: LocalContent): LocalContent {
   const services = sortedSet(content.services ?? []);
   const consumers = [...(content.consumers ?? [])].sort((a, b) => (a.stream < b.stream ? -1 : 1));
   const passiveGroups = sortedSet(content.passiveGroups ?? []);
+  const unjoinedStores = sortedSet(content.unjoinedStores ?? []);
   const relays = sortedSet(content.relays ?? []);
   return {
     name: content.name,
@@ -141,6 +145,7 @@ function canonical(content: LocalContent): LocalContent {
     attributes: Object.freeze(Object.fromEntries(keys.map((key) => [key, content.attributes[key] ?? ""]))),
     groups: sortedSet(content.groups),
     ...(passiveGroups.length === 0 ? {} : { passiveGroups }),
+    ...(unjoinedStores.length === 0 ? {} : { unjoinedStores }),
     streams: sortedSet(content.streams),
     ...(consumers.length === 0 ? {} : { consumers }),
     ...(services.length === 0 ? {} : { services, multiplexesServices: true }),

@@ -41,6 +41,8 @@ export interface PeerEntry {
   readonly groups: readonly UniqueId[];
   /** Those of `groups` that the peer only observes, or is still waiting to form or join. Best effort, like `consumers`. */
   readonly passiveGroups?: readonly UniqueId[];
+  /** Groups that the peer has on disk but has not joined, as the first eight digits of their ids, sorted. Best effort, like `consumers`. */
+  readonly unjoinedStores?: readonly string[];
   /** The streams that the peer produces, sorted. */
   readonly streams: readonly UniqueId[];
   /** The streams that the peer consumes, sorted. The list may be outdated or incomplete, and is missing if it is empty. */

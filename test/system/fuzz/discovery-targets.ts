@@ -94,6 +94,7 @@ function entry(chance: FuzzRandom): SignedEntry {
       streams: sorted(() => id(chance)) as UniqueId[],
       ...(chance.isOneIn(2) && { services: sorted(() => id(chance)) as UniqueId[] }),
       ...(chance.isOneIn(2) && { passiveGroups: [id(chance)] }),
+      ...(chance.isOneIn(2) && { unjoinedStores: [id(chance).slice(0, 8)] }),
       ...(chance.isOneIn(2) && { consumers: [{ stream: id(chance), count: 1 + chance.below(300) }] }),
       ...(chance.isOneIn(4) && { isRelay: true }),
       ...(chance.isOneIn(2) && { relays: [id(chance) as PeerId] }),
