@@ -661,6 +661,21 @@ tests:
               summary: "a no longer runs the leader's work of cron"
               description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
 
+  - name: groups on disk that a node has not joined
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="unjoined-stores",level="advisory"}'
+        values: "1x12"
+    alert_rule_test:
+      - { eval_time: 9m, alertname: MosaikUnjoinedStores, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: MosaikUnjoinedStores
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a has groups on disk that it has not joined"
+              description: "They are neither repaired nor backed up. Join or discard them. `mosaik status` lists their ids."
+
   - name: an unused backup, and an outdated observer
     interval: 1m
     input_series:

@@ -46,6 +46,8 @@ export interface ProblemOptions {
   readonly lastsMs?: number;
   /** True if the caller logs the problem itself, in more detail. */
   readonly isLogged?: boolean;
+  /** True if a changed message is not logged again, because it changes in normal use. */
+  readonly isLoggedOnce?: boolean;
 }
 
 /** Collects problems from all parts of a node. */
@@ -178,8 +180,9 @@ export class Problems implements ProblemReporter {
   #openProblem(
     head: Pick<OpenProblem, "code" | "key" | "group" | "isSecret">,
     message: string,
-    { diagnosis, fields, quietMs = 0, lastsMs = Number.POSITIVE_INFINITY, isLogged = false }: ProblemOptions = {},
+    options: ProblemOptions = {},
   ): void {
+    const { diagnosis, fields, quietMs = 0, lastsMs = Number.POSITIVE_INFINITY } = options;
     const id = idOf(head.group, head.code, head.key);
     const nowUs = this.#clock.monotonicUs();
     const endsUs = nowUs + lastsMs * 1_000;
@@ -187,6 +190,7 @@ export class Problems implements ProblemReporter {
     if (known === undefined && this.#open.size >= LIMITS.problemsMax) return;
     if (known === undefined) this.#recordEvent("began", head);
     const since = known ?? { sinceMs: this.#clock.wallMs(), sinceUs: nowUs, lastLogged: undefined };
+    const isLogged = options.isLogged === true || (options.isLoggedOnce === true && since.lastLogged !== undefined);
     const now = { ...head, message, diagnosis, fields, quietMs, endsUs, isLogged };
     const problem: OpenProblem = Object.assign(since, now);
     this.#open.set(id, problem);

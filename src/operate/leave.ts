@@ -20,6 +20,8 @@ export interface GroupDeparture {
 export interface LeavePlan {
   readonly network: string;
   readonly groups: readonly GroupDeparture[];
+  /** Since 0.10.0. The ids of the groups that the node has on disk but has not joined, and so cannot leave. Missing if there are none. */
+  readonly unjoinedStores?: readonly string[];
 }
 
 export function planLeave(node: OperatedNode): LeavePlan {
@@ -27,7 +29,8 @@ export function planLeave(node: OperatedNode): LeavePlan {
     const voters = reportVoters(node, joined).filter(({ isThisNode }) => !isThisNode);
     return { group: joined.name, voters, refusal: refusalOf(joined, voters) };
   });
-  return { network: node.networkName, groups };
+  const { ids } = node.groups.unjoinedStores;
+  return { network: node.networkName, groups, ...(ids.length > 0 && { unjoinedStores: ids }) };
 }
 
 /**

@@ -86,6 +86,8 @@ export class GroupInvariants implements GroupMonitor {
   /** The incarnation of each group that takes commands. */
   readonly #serving = new Map<UniqueId, IncarnationId>();
   readonly #extinct = new Set<IncarnationId>();
+  /** Incarnations that a new one may replace, because the application has discarded a store. */
+  readonly #discarded = new Set<IncarnationId | undefined>();
   readonly #steerings = new Map<string, { readonly member: MemberId; readonly steering: LeaderChoice }>();
   /** The entries of each incarnation from index 1, as the first member applied them. */
   readonly #applied = new Map<IncarnationId, Entry[]>();
@@ -392,6 +394,10 @@ export class GroupInvariants implements GroupMonitor {
     this.#serving.clear();
   }
 
+  onDiscard(group: UniqueId): void {
+    this.#discarded.add(this.#serving.get(group));
+  }
+
   onSetAside(source: MonitorSource): void {
     if (!this.#stale.has(source.member) && !this.#rolledBack.has(source.member))
       this.#runGuarded(() => this.#stores.onSetAside(this.#memberName(source), source));
@@ -454,6 +460,8 @@ export class GroupInvariants implements GroupMonitor {
     this.#positions.set(source.member, position);
     if (position <= startOf(source.incarnation).position) return;
     if (source.incarnation === undefined || this.#extinct.has(source.incarnation)) return;
+    if (this.#discarded.has(this.#serving.get(source.group)) && !this.#discarded.has(source.incarnation))
+      this.#serving.delete(source.group);
     const serving = this.#serving.get(source.group) ?? source.incarnation;
     this.#serving.set(source.group, serving);
     if (serving === source.incarnation || this.#areRivalsAllowed) return;

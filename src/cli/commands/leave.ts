@@ -8,6 +8,7 @@ import { shellOptions, shellWord } from "../shell-quoting.ts";
 import { nameOf } from "./voter-text.ts";
 
 const NO_GROUPS = "This node is not a member of any group.";
+const UNJOINED = "This command does not leave them, so keep the data directory, or join them first.";
 const STOP = "Stop this process now, and keep it stopped, because it joins again when it restarts.";
 
 export const leave = defineCommand({
@@ -31,6 +32,10 @@ Exit codes: 0 done or already left, 1 rejected, 2 no terminal and no \`--yes\`,
   async run(call) {
     const { values, output } = call;
     const plan = (await operateGroup(call, { task: "plan-leave", group: "" })) as LeavePlan;
+    if (plan.unjoinedStores !== undefined && !output.isJson) {
+      const { unjoinedStoresText } = await import("../../groups/index.ts");
+      output.note(`mosaik: ${unjoinedStoresText(plan.unjoinedStores)}. ${UNJOINED}`);
+    }
     if (values.yes === undefined) {
       output.print(plan, planText(plan, values["data-dir"]));
       if (process.stdin.isTTY) return isAllowed(plan) ? EXIT.done : EXIT.no;

@@ -76,4 +76,6 @@ export interface GroupMonitor {
   ): void;
   /** The member quarantined its store. No more calls follow for that store. */
   onSetAside(source: MonitorSource): void;
+  /** The application discards its closed store of this group, so the group may start again empty. */
+  onDiscard?(group: UniqueId): void;
 }

@@ -19,6 +19,8 @@ export class Inquiry {
   readonly #endHurry: () => void;
   /** The names of members that have not answered. Discovery drops an unresponsive peer, which is no answer either. */
   readonly #members = new Map<PeerId, string>();
+  /** Likewise for the nodes that have a store of the group, but have not joined it. */
+  readonly #unjoined = new Map<PeerId, string>();
 
   /** @param onChange - called when an address has answered. The member already learns of changes to entries and connections */
   constructor(context: Pick<MemberContext, "connections" | "groupId">, directory: PeerDirectory, onChange: () => void) {
@@ -33,9 +35,24 @@ export class Inquiry {
     return [...this.#addresses.unanswered(), ...this.#silentMembers];
   }
 
-  /** Like `unanswered`, but without the addresses of dead hosts, for which this node has already waited. */
+  /**
+   * What a new group waits for. Unlike `unanswered`, it omits the addresses of dead hosts, for which this node has already waited. It adds the nodes
+   * that have the group on disk, because they can answer only once they have joined it.
+   */
   get silent(): readonly string[] {
-    return [...this.#addresses.silent(), ...this.#silentMembers];
+    return [...this.#addresses.silent(), ...this.#silentMembers, ...this.#unjoinedNodes];
+  }
+
+  get #unjoinedNodes(): Iterable<string> {
+    const { connections, groupId } = this.#context;
+    const directory = this.#directory;
+    for (const peer of this.#unjoined.keys())
+      if (directory.get(peer) !== undefined || directory.hasDeparted(peer)) this.#unjoined.delete(peer);
+    for (const entry of directory.withUnjoinedStore(groupId)) {
+      const name = `${describePeer(entry.id, entry)} (which has the group on disk, but has not joined it)`;
+      if (connections.get(entry.id) === undefined) this.#unjoined.set(entry.id, name);
+    }
+    return this.#unjoined.values();
   }
 
   get #silentMembers(): Iterable<string> {

@@ -43,6 +43,7 @@ export async function startMember(start: MemberStart): Promise<void> {
   if (scope.isClosed) return storage.close();
   slowOpening?.cancel();
   advertise();
+  options.unjoinedStores?.remove(options.groupId);
   openFile(options, storage);
   await member.formation.start(storage);
   member.connections.refresh();
