@@ -56,7 +56,7 @@ export class NetworkHealth {
       .map(({ group }) => `group ${group} stopped with an error`);
   }
 
-  /** The reasons why this node is not ready. @param wanted - groups that have to be online now */
+  /** The reasons why this node is not ready. @param wanted - groups that have to be online now, or in a short election */
   obstacles(wanted: readonly string[]): readonly string[] {
     const { closing, groups, problems } = this.#network.status();
     if (closing) return ["the network is closing"];
@@ -64,14 +64,12 @@ export class NetworkHealth {
     const outranked = problems.filter(({ code }) => code === "outranked");
     if (outranked.length > 0) return outranked.map(({ group }) => `group ${group} has its data on other nodes`);
     this.#trackReadiness();
-    if (this.#hasPassed(wanted))
-      return groups
-        .filter(({ name, state }) => wanted.includes(name) && state !== "online")
-        .map((group) => this.#describe(group));
+    const isDown = ({ name, state }: GroupStatus): boolean =>
+      wanted.includes(name) && state !== "online" && !internalsOf(this.#network).isInService(name);
+    if (this.#hasPassed(wanted)) return groups.filter(isDown).map((group) => this.#describe(group));
     const undeployed = this.#undeployedBesides(wanted);
     const isReady = undeployed.length > 0 && internalsOf(this.#network).isReadyWithout(undeployed);
-    const isObstacle = ({ name, state }: GroupStatus): boolean =>
-      isReady ? wanted.includes(name) && state !== "online" : !undeployed.includes(name);
+    const isObstacle = (group: GroupStatus): boolean => (isReady ? isDown(group) : !undeployed.includes(group.name));
     const obstacles = groups.filter(isObstacle).map((group) => this.#describe(group));
     return !isReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
   }

@@ -1,4 +1,4 @@
-import { equal, match } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { mosaikError } from "../../../src/env/index.ts";
 import { type HttpHandler, handler } from "../../../src/http/index.ts";
@@ -55,6 +55,21 @@ scenario("a node is alive without a majority, and ready unless the probe names t
   equal(ask(health, "/readyz"), "200 ok\ngroup counter has lost its majority");
   match(ask(handler(network), "/readyz"), /^200 /, "a handler that is created for each request");
   equal(ask(health, "/readyz?group=counter"), "503 group counter has lost its majority");
+});
+
+scenario("a probe that names the group keeps passing on the survivors while they elect a leader", async (nodes) => {
+  await nodes.join(NAMES);
+  await Promise.all(NAMES.map((name) => nodes.network(name).when.ready()));
+  const statusOf = (name: string) => nodes.network(name).status().groups[0];
+  const leader = NAMES.find((name) => statusOf(name)?.leader === nodes.network(name).peerId) as string;
+  const survivors = NAMES.filter((name) => name !== leader).map((name) => handler(nodes.network(name)));
+  const answers = new Set<string>();
+  nodes.kill(leader);
+  for (let ms = 0; ms < 4_000; ms += 25) {
+    for (const health of survivors) answers.add(ask(health, "/readyz?group=counter"));
+    await nodes.sleep(25);
+  }
+  deepEqual([...answers].sort(), ["200 ok", "200 ok\ngroup counter has no leader"]);
 });
 
 scenario("a node is alive while its disk is full", async (nodes) => {
