@@ -19,8 +19,16 @@ export interface Details {
   readonly dataBytes?: number;
   /** The client's requests since the start, by operation. */
   readonly requests?: Readonly<Record<string, Counts>>;
+  /** How many of the failed requests overlapped a graceful restart, and no crash. */
+  readonly lostRequests?: number;
   /** The client's latency since the previous sample. */
   readonly latencyMs?: { readonly p50: number; readonly p99: number };
+}
+
+/** What the harness does to a member's URL next. The client stands in for the load balancer, so it drains that URL for a graceful restart. */
+export interface Phase {
+  readonly kind: "graceful" | "crash" | "running";
+  readonly url: string;
 }
 
 export interface ProcessSample extends Usage, Details {

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Child } from "../../support/launcher.ts";
 import { send } from "../examples/stock-client.ts";
-import type { Details, ProcessSample, Sample, Usage } from "./sample.ts";
+import type { Details, Phase, ProcessSample, Sample, Usage } from "./sample.ts";
 
 const SLOTS = [0, 1, 2];
 /** Each member has a port for each of these. */
@@ -49,9 +49,11 @@ export class Service implements AsyncDisposable {
     const child = await this.#running(`member-${slot}`);
     this.#measured.delete(`member-${slot}`);
     const isCrash = round % 4 >= 2;
+    await this.#enterPhase(isCrash ? "crash" : "graceful", slot);
     child.signal(isCrash ? "SIGKILL" : "SIGTERM");
     await child.endsWithin(ANSWER_MS_MAX);
     await this.#startMember(slot);
+    await this.#enterPhase("running", slot);
     this.#restarts[isCrash || (await child.ended) === "exit 0" ? "ok" : "failed"]++;
   }
 
@@ -80,6 +82,11 @@ export class Service implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#children].map((child) => child.kill()));
+  }
+
+  async #enterPhase(kind: Phase["kind"], slot: number): Promise<void> {
+    const phase: Phase = { kind, url: `http://${this.#addresses("http")[slot]}` };
+    await (await this.#running("client")).call({ phase }, ANSWER_MS_MAX);
   }
 
   async #running(name: string): Promise<Child> {

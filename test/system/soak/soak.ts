@@ -17,9 +17,13 @@ export async function soak(folder: string, durationMs: number, onSample: (sample
 
   // A short run has shorter pauses, so that each of its quarters has enough of everything.
   const pauseMs = Math.min(15_000, durationMs / 60);
+  const sample = async (): Promise<void> =>
+    onSample({ seconds: Math.round(Math.min(elapsedMs(), durationMs) / 1_000), ...(await service.sample()) });
   await Promise.all([
-    repeat(pauseMs, async () => onSample({ seconds: Math.round(elapsedMs() / 1_000), ...(await service.sample()) })),
+    repeat(pauseMs, sample),
     repeat(2 * pauseMs, (round) => service.observe(round)),
     repeat(8 * pauseMs, (round) => service.restart(round)),
   ]);
+  // The last restart may have ended after the last sample.
+  await sample();
 }

@@ -83,3 +83,10 @@ test("failed requests are tolerated, but a run without successes or samples fail
   deepEqual(problemsOf(stalling, "client"), ["order: none succeeded in the second half"]);
   ok(verdictOf([]).problems.includes("member-0 has too few samples"));
 });
+
+test("a request that a graceful restart has lost fails", () => {
+  deepEqual(
+    problemsOf((seconds) => ({ lostRequests: seconds < 600 ? 0 : 1 }), "client"),
+    ["graceful restarts lost 1 of the client's requests: see client.log"],
+  );
+});

@@ -61,6 +61,8 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
   const [halfway, counts] = [countsAfter(quarter(2)), countsAfter(samples)];
   for (const [name, { ok }] of Object.entries(counts))
     if (ok === halfway[name]?.ok) problems.push(`${name}: none succeeded in the second half`);
+  const lost = samplesOf("client", samples).at(-1)?.lostRequests ?? 0;
+  if (lost > 0) problems.push(`graceful restarts lost ${lost} of the client's requests: see client.log`);
   const lengths = samplesOf("member-0", samples).map(({ logEntries }) => logEntries?.["reports"] ?? 0);
   const compactions = lengths.filter((length, at) => length < (lengths[at - 1] ?? 0)).length;
   return { comparisons, counts, compactions, problems };

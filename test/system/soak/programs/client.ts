@@ -1,13 +1,14 @@
-// The load: a closed loop of browsers and gateway clients. A failed request is only counted, because members restart and the host may be slow.
+// The load: a closed loop of browsers and gateway clients. A failed request is only counted, because members crash and the host may be slow.
+// One that fails during a graceful restart counts as lost, which fails the run.
 import { randomInt, randomUUID } from "node:crypto";
 import { type IncomingMessage, request } from "node:http";
 import { createHistogram } from "node:perf_hooks";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "mosaik/client";
-import type { Counts } from "../sample.ts";
+import type { Counts, Phase } from "../sample.ts";
 import { Carts, Checkouts, GATEWAY_TOKEN } from "./definitions.ts";
-import { addToSamples } from "./probe.ts";
+import { addToSamples, onPhase } from "./probe.ts";
 
 const CUSTOMERS = 32;
 const TIMEOUT_MS = 30_000;
@@ -25,8 +26,15 @@ const pick = <T>(items: readonly T[]): T => items[randomInt(items.length)] as T;
 const client = connect(gateways, { token: GATEWAY_TOKEN });
 const [carts, checkouts] = [client.collection(Carts), client.collection(Checkouts)];
 
+const phases: Phase["kind"][] = ["running"];
+let inService = shops;
+onPhase(({ kind, url }) => {
+  phases.push(kind);
+  inService = shops.filter((shop) => kind !== "graceful" || shop !== url);
+});
+
 /** Like a load balancer, it tries the first member, which always runs, if another one does not listen. */
-function open(customer: Customer, path: string, body?: object, url = pick(shops)): Promise<IncomingMessage> {
+function open(customer: Customer, path: string, body?: object, url = pick(inService)): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const headers = { cookie: customer.cookie, "content-type": "application/json" };
     const sent = request(url + path, { method: body ? "POST" : "GET", headers, timeout: TIMEOUT_MS }, resolve);
@@ -83,17 +91,21 @@ const names = Object.keys(OPERATIONS) as Name[];
 const mix = names.flatMap((name) => Array<Name>(OPERATIONS[name][0]).fill(name));
 const requests = Object.fromEntries(names.map((name) => [name, { ok: 0, failed: 0 }])) as Record<Name, Counts>;
 const latencyNs = createHistogram();
+let lostRequests = 0;
 
 async function browse(customer: Customer): Promise<never> {
   for (;;) {
     const name = customer.cookie === "" ? "login" : pick(mix);
     const startNs = process.hrtime.bigint();
+    const firstPhase = phases.length - 1;
     try {
       await OPERATIONS[name][1](customer).finally(() => latencyNs.record(process.hrtime.bigint() - startNs));
       requests[name].ok++;
     } catch (error) {
       requests[name].failed++;
-      console.error(`${new Date().toISOString()} ${name}: ${error}`);
+      const during = phases.slice(firstPhase);
+      if (during.includes("graceful") && !during.includes("crash")) lostRequests++;
+      console.error(`${new Date().toISOString()} ${name} (${during}): ${error}`);
       await sleep(PAUSE_AFTER_FAILURE_MS);
     }
   }
@@ -102,6 +114,6 @@ async function browse(customer: Customer): Promise<never> {
 addToSamples(() => {
   const latencyMs = { p50: latencyNs.percentile(50) / 1e6, p99: latencyNs.percentile(99) / 1e6 };
   latencyNs.reset();
-  return { requests, latencyMs };
+  return { requests, lostRequests, latencyMs };
 });
 for (let at = 0; at < CUSTOMERS; at++) void browse({ name: `customer-${at}`, cookie: "" });

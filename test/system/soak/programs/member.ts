@@ -3,6 +3,7 @@ import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineMap, defineQueue, Network } from "mosaik";
 import { gateway } from "mosaik/gateway";
+import { closeServer } from "mosaik/http";
 import { openDatabase } from "mosaik/sqlite";
 import { buildApp } from "../../../../examples/stock/app.ts";
 import { openShop } from "../../../../examples/stock/shop.ts";
@@ -81,8 +82,7 @@ const server = createServer(gateway({ group: carts, collections: [Carts, Checkou
 server.listen(Number(process.env["GATEWAY_PORT"]), "127.0.0.1");
 await app.listen({ host: "127.0.0.1", port: Number(process.env["PORT"]) });
 process.once("SIGTERM", async () => {
-  server.close();
-  await app.close();
+  await Promise.all([closeServer(server), app.close()]);
   await network.close();
 });
 void report();

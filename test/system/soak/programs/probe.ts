@@ -4,12 +4,17 @@ import { setImmediate } from "node:timers/promises";
 import { getHeapCodeStatistics } from "node:v8";
 import { isMainThread } from "node:worker_threads";
 import { gc } from "../../../support/gc.ts";
-import type { Details, Usage } from "../sample.ts";
+import type { Details, Phase, Usage } from "../sample.ts";
 
 let details = (): Details => ({});
+let enterPhase = (_phase: Phase): void => {};
 
 export function addToSamples(source: () => Details): void {
   details = source;
+}
+
+export function onPhase(listener: (phase: Phase) => void): void {
+  enterPhase = listener;
 }
 
 async function measure(): Promise<Usage & Details> {
@@ -25,7 +30,9 @@ async function measure(): Promise<Usage & Details> {
 }
 
 if (isMainThread) {
-  process.on("message", async ({ id }: { id: number }) => process.send?.({ id, result: await measure() }));
+  process.on("message", async ({ id, phase }: { id: number; phase?: Phase }) =>
+    process.send?.({ id, result: phase ? enterPhase(phase) : await measure() }),
+  );
   process.on("disconnect", () => process.exit(3));
   process.channel?.unref();
 }
