@@ -10,7 +10,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { defineMachine, MosaikError, Network } from "mosaik";
-import { handler } from "mosaik/http";
+import { closeServer, handler } from "mosaik/http";
 
 const Visits = defineMachine("visits", {
   state: () => ({ count: 0 }),
@@ -23,11 +23,7 @@ const visits = network.groups.join("visits", { machine: Visits });
 // Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);
 
-const server = createServer((request, response) => {
-  // Otherwise a keep-alive connection would delay shutdown.
-  if (!server.listening) response.setHeader("connection", "close");
-  health(request, response, () => void answer(request, response));
-});
+const server = createServer((request, response) => health(request, response, () => void answer(request, response)));
 
 async function answer({ method }: IncomingMessage, response: ServerResponse): Promise<void> {
   try {
@@ -44,8 +40,7 @@ await once(server, "listening");
 console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
 
 process.once("SIGTERM", async () => {
-  server.close(); // stops accepting connections and finishes in-flight requests
-  await once(server, "close", { signal: AbortSignal.timeout(10_000) }).catch(() => {});
+  await closeServer(server); // stops listening, and gives the requests in flight up to 10 s
   await network.close(); // hands over leadership and, if needed, its vote
   process.exit();
 });

@@ -1,6 +1,7 @@
 // A gateway takes orders over HTTP and calls the matchers. It joins no group and stores nothing, so you can run any number of them.
 import Fastify from "fastify";
 import { MosaikError, Network } from "mosaik";
+import { closeServer } from "mosaik/http";
 import { Order } from "./book.ts";
 import { PlaceOrder } from "./definitions.ts";
 
@@ -8,7 +9,8 @@ type OrderRoute = { Params: { trader: string; id: string }; Body: Omit<Order, "i
 
 const network = await Network.fromEnv("exchange", { nodeName: "gateway" });
 const matchers = network.services.connect(PlaceOrder);
-const app = Fastify();
+const app = Fastify({ return503OnClosing: false });
+app.addHook("preClose", () => closeServer(app.server));
 
 // The trader chooses the id, so a request that got no answer can be sent again, to any gateway.
 app.put<OrderRoute>("/orders/:trader/:id", async (request, reply) => {
@@ -26,7 +28,6 @@ app.put<OrderRoute>("/orders/:trader/:id", async (request, reply) => {
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, async () => {
-    app.server.keepAliveTimeout = 1; // so that no idle connection delays the shutdown
     await app.close(); // first, because the last requests need the node
     await network.close();
   });

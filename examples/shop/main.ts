@@ -7,7 +7,7 @@ import { rateLimit } from "express-rate-limit";
 import session from "express-session";
 import { Network } from "mosaik";
 import { rateLimitStore, sessionStore } from "mosaik/adapters";
-import { handler } from "mosaik/http";
+import { closeServer, handler } from "mosaik/http";
 import { Shop } from "./shop.ts";
 
 declare module "express-session" {
@@ -19,6 +19,7 @@ declare module "express-session" {
 const network = await Network.fromEnv("shop");
 const group = network.collections.join("shop");
 const shop = new Shop(group);
+const shutdown = new AbortController();
 
 const app = express();
 app.use(handler(network)); // /livez, /readyz and /metrics
@@ -65,15 +66,15 @@ app.post("/orders/:id/ship", async ({ params }, response) => {
 
 /** Streams recent order changes and then new ones, one JSON object per line. */
 app.get("/live", async (_, response) => {
-  const signal = endOf(response);
+  const signal = AbortSignal.any([endOf(response), shutdown.signal]);
   try {
     for await (const change of shop.journal.watch({ since: 0, signal })) {
       if (change.type === "insert") response.write(`${JSON.stringify(change.value)}\n`);
     }
-    response.end();
   } catch (error) {
     if (!signal.aborted) throw error;
   }
+  response.end();
 });
 
 app.use((error: Error, _: Request, response: Response, next: NextFunction) => {
@@ -87,9 +88,9 @@ await once(server, "listening");
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 
 process.once("SIGTERM", async () => {
-  server.close();
-  server.closeIdleConnections();
-  await network.close(); // closes `/live` responses and transfers leadership
+  shutdown.abort(); // ends the `/live` responses
+  await closeServer(server);
+  await network.close(); // transfers leadership
   process.exit();
 });
 

@@ -6,9 +6,9 @@ import cookie from "@fastify/cookie";
 import rateLimit from "@fastify/rate-limit";
 import session from "@fastify/session";
 import Fastify, { type FastifyInstance, type FastifyRequest } from "fastify";
-import type { Network } from "mosaik";
+import { MosaikError, type Network } from "mosaik";
 import { fastifyRateLimitStore, sessionStore } from "mosaik/adapters";
-import { handler } from "mosaik/http";
+import { closeServer, handler } from "mosaik/http";
 import { handleError } from "./errors.ts";
 import { OrderChanges, type Shop } from "./shop.ts";
 
@@ -28,13 +28,13 @@ export interface AppOptions {
 const PAGE = readFileSync(join(import.meta.dirname, "index.html"));
 
 export async function buildApp(network: Network, shop: Shop, options: AppOptions): Promise<FastifyInstance> {
-  const app = Fastify({ logger: { level: "warn" }, trustProxy: options.trustProxy ?? false });
+  const app = Fastify({
+    logger: { level: "warn" },
+    trustProxy: options.trustProxy ?? false,
+    return503OnClosing: false,
+  });
   app.setErrorHandler(handleError);
   app.addHook("onRequest", handler(network)); // first, so that health checks bypass the plugins
-  app.addHook("preClose", async () => {
-    app.server.keepAliveTimeout = 1; // or a connection that is busy now stays open for another 72 s
-    setTimeout(() => app.server.closeAllConnections(), 10_000).unref();
-  });
 
   // Any visitor can add entries to this group, so it holds no jobs.
   const web = network.collections.join("web", { maxBytes: 16 * 2 ** 20 });
@@ -50,6 +50,7 @@ export async function buildApp(network: Network, shop: Shop, options: AppOptions
 
   addRoutes(app, shop);
   addLiveUpdates(app, network);
+  app.addHook("preClose", () => closeServer(app.server)); // last, so that the event streams have ended
   return app;
 }
 
@@ -74,14 +75,17 @@ function addRoutes(app: FastifyInstance, shop: Shop): void {
 
 function addLiveUpdates(app: FastifyInstance, network: Network): void {
   const changes = network.topics.open(OrderChanges);
-  app.addHook("preClose", () => changes.close()); // ends the event streams, which `app.close()` would wait for
+  app.addHook("preClose", () => changes.close()); // ends the event streams, which `closeServer` would wait for
 
   app.get("/events", async (request, reply) => {
-    const subscription = await changes.subscribe(customerOf(request), { lossNotices: true });
-    finished(reply.raw, () => void subscription.close()); // even if the browser has already left
+    const subscription = await changes.subscribe(customerOf(request), { lossNotices: true }).catch((error) => {
+      // A browser reconnects after a stream has ended, but not after an error status.
+      if (!MosaikError.is(error, "closed")) throw error;
+    });
+    finished(reply.raw, () => void subscription?.close()); // even if the browser has already left
     async function* events(): AsyncGenerator<string> {
       yield "data: connected\n\n";
-      for await (const _ of subscription) yield "data: changed\n\n";
+      for await (const _ of subscription ?? []) yield "data: changed\n\n";
     }
     reply.headers({ "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" });
     return reply.send(Readable.from(events()));

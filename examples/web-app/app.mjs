@@ -7,7 +7,7 @@ import session from "express-session";
 import { Keyv } from "keyv";
 import { defineMap, defineQueue, Network } from "mosaik";
 import { keyvStore, rateLimitStore, sessionStore, socketAdapter } from "mosaik/adapters";
-import { handler } from "mosaik/http";
+import { closeServer, handler } from "mosaik/http";
 import { Server } from "socket.io";
 import { ClusterAdapterWithHeartbeat } from "socket.io-adapter";
 
@@ -99,10 +99,8 @@ await once(server.listen(Number(process.env.PORT ?? 8080), process.env.HOST ?? "
 process.send?.("ready"); // pm2 may now stop the worker that this one replaces
 
 process.once("SIGINT", async () => {
-  server.close();
   io.engine.close(); // this worker's clients reconnect to another
-  await once(server, "close", { signal: AbortSignal.timeout(4_000) }).catch(() => {});
-  server.closeAllConnections();
+  await closeServer(server, { timeoutMs: 4_000 });
   await io.close(); // only now, because the last requests may still emit events
   await network.close(); // lets running jobs finish first
   process.exit();

@@ -3,6 +3,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { recipeIn, recipeOf } from "../../lint/docs/recipes.ts";
+import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { copyProject, installWithNpm } from "./project.ts";
 import {
   commonVariables,
@@ -57,8 +58,8 @@ function checkThree(
     for (const { url } of three) counts.push(await visit(url));
     deepEqual(counts, [1, 2, 3]);
     await more?.(third.url);
+    await stopUnderLoad(leaving.url, () => terminate(leaving));
     const before = await visit(third.url);
-    await terminate(leaving);
     equal(printedBy(three).match(/^network closed$/gm)?.length, 1);
     equal(await visit(third.url), before + 1);
     equal(printedBy(three).match(/^network started$/gm)?.length, 3);

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { recipeIn } from "../../lint/docs/recipes.ts";
 import { freePorts } from "../../support/children.ts";
+import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { ROOT } from "../../support/root.ts";
 import { ShopProcesses, type ShopProgram, SLOTS } from "./application-processes.ts";
 import { copyProject, installWithNpm } from "./project.ts";
@@ -130,7 +131,7 @@ async function checkRollingRestart(project: string): Promise<void> {
     const ids: string[] = [];
     for (const slot of SLOTS) {
       const restart = async () => {
-        await shop.stop(slot);
+        await stopUnderLoad(`${shop.urlOf(slot)}/readyz`, () => shop.stop(slot));
         await expectEnd(streams[slot]);
         await shop.start(slot);
         return (streams[slot] = await openStream(shop.urlOf(slot)));

@@ -4,7 +4,7 @@ import { it, type TestContext } from "node:test";
 import { transformSync } from "esbuild";
 import fastify, { type FastifyInstance } from "fastify";
 import { Hono } from "hono";
-import { fetchHandler, handler } from "../../../src/http/index.ts";
+import { closeServer, fetchHandler, handler } from "../../../src/http/index.ts";
 import { defineMap, Network } from "../../../src/index.ts";
 import { recipeOf } from "../../lint/docs/recipes.ts";
 
@@ -12,7 +12,7 @@ const MODULES = {
   fastify: { default: fastify },
   hono: { Hono },
   mosaik: { defineMap, Network },
-  "mosaik/http": { fetchHandler, handler },
+  "mosaik/http": { closeServer, fetchHandler, handler },
 };
 
 /** Runs a recipe's file with variables that point to two other nodes. */

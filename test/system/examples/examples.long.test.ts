@@ -10,6 +10,7 @@ import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { defineStream, Network } from "../../../src/index.ts";
 import { endOf, freePort, linesOf, spawnProgram } from "../../support/children.ts";
+import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { listOrders, logIn, placeOrder, send } from "./stock-client.ts";
 
 const STOCK = { PORT: "0", COOKIE_SECRET: "test".repeat(8) };
@@ -94,7 +95,7 @@ describe("the examples run as they are", () => {
       equal(await ask(url, agent, "POST"), "200 2\n");
       equal(await ask(url, agent, "GET"), "200 2\n");
       equal(await ask(`${url}/readyz?group=visits`, agent, "GET"), "200 ok\n");
-      child.kill("SIGTERM");
+      await stopUnderLoad(url, async () => child.kill("SIGTERM"));
     }
     deepEqual(await closed, [0, null]);
     agent.destroy();

@@ -1,7 +1,7 @@
-import type { Server } from "node:http";
 import { type BeforeApplicationShutdown, Module, ValidationPipe } from "@nestjs/common";
 import { APP_PIPE, HttpAdapterHost } from "@nestjs/core";
 import { TypeOrmModule } from "@nestjs/typeorm";
+import { closeServer } from "mosaik/http";
 import { type Database, typeormOf } from "mosaik/sqlite";
 import { DataSource } from "typeorm";
 import { DATABASE, MosaikModule } from "./mosaik.module.js";
@@ -36,8 +36,6 @@ export class AppModule implements BeforeApplicationShutdown {
   constructor(private readonly host: HttpAdapterHost) {}
 
   beforeApplicationShutdown() {
-    const server: Server = this.host.httpAdapter.getHttpServer();
-    server.keepAliveTimeout = 1; // or a connection that is busy now stays open for further requests
-    setTimeout(() => server.closeAllConnections(), 10_000).unref();
+    return closeServer(this.host.httpAdapter.getHttpServer());
   }
 }
