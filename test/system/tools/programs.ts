@@ -68,6 +68,7 @@ export const TOOLS: readonly Tool[] = [
   { name: "tmux", tests: "test/system/namespaces/chat.tools.ts", find: findTmux },
   { name: "nginx", tests: "test/system/tools/nginx-kills.tools.ts", find: findNginxAndClients },
   { name: "haproxy", tests: "test/system/tools/frozen-server.tools.ts", find: findBothProxies },
+  { name: "haproxy", tests: "test/system/tools/rolling-restarts.tools.ts", find: findHaproxy },
 ];
 
 /** For the tests of that tool, which run only where it is. */
