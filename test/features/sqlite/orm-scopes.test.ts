@@ -1,5 +1,5 @@
 // What the drivers for Knex and TypeORM rely on. The real libraries run in `sql-drivers.tools.ts`.
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { DriverHost } from "../../../src/sqlite/handle/driver-support.ts";
 import { column, withDatabase } from "./kit.ts";
@@ -7,17 +7,41 @@ import { column, withDatabase } from "./kit.ts";
 const OPTIONS = { migrations: ["CREATE TABLE log (id INTEGER PRIMARY KEY)"] };
 const INSERT = "INSERT INTO log DEFAULT VALUES";
 
-it("a write outside of its surrounding transaction delays other members only briefly", () =>
-  withDatabase(OPTIONS, async ({ sim, dbs: [ada, bob] }) => {
-    const host = new DriverHost(ada);
-    await host.runScoped(async () => {
-      const connection = host.connect();
-      await connection.query("BEGIN");
-      const writes = Promise.all([ada.query(INSERT), bob.query(INSERT)]);
-      ok(await Promise.race([writes, sim.sleep(2_000)]), "the writes still wait");
-      await connection.query("COMMIT");
-    });
-  }));
+for (const [name, method] of [
+  ["transaction", "runScoped"],
+  ["migration", "runMigrator"],
+] as const) {
+  it(`a ${name} keeps the lock for five idle seconds while a write from its callback waits`, () =>
+    withDatabase(OPTIONS, async ({ sim, dbs: [ada, bob] }) => {
+      const host = new DriverHost(ada);
+      await host[method](async () => {
+        const connection = host.connect();
+        await connection.query("BEGIN");
+        await connection.query("SELECT count(*) FROM log");
+        const writes = [ada, bob].map((db) => db.query(INSERT, [], { timeoutMs: 20_000 }));
+        for (const _ of [1, 2]) {
+          ok(!(await Promise.race([...writes, sim.sleep(4_500)])), "a write has overtaken the lock's holder");
+          await connection.query(INSERT);
+        }
+        await connection.query("COMMIT");
+        await Promise.all(writes);
+      });
+      deepEqual(await column(ada, "SELECT count(*) FROM log"), [4]);
+    }));
+
+  it(`a ${name} that awaits such a write then gives the lock up, and a conflict names the cause`, () =>
+    withDatabase(OPTIONS, async ({ sim, dbs: [ada, bob] }) => {
+      const host = new DriverHost(ada);
+      await host[method](async () => {
+        const connection = host.connect();
+        await connection.query("BEGIN");
+        await connection.query("INSERT INTO log SELECT count(*) + 1 FROM log");
+        const writes = Promise.all([ada.query(INSERT), bob.query(INSERT)]);
+        ok(await Promise.race([writes, sim.sleep(6_500)]), "the writes still wait");
+        await rejects(connection.query("COMMIT"), /database is locked.*call outside of the transaction/);
+      });
+    }));
+}
 
 it("a migrator keeps the lock during a pause, and those of other members outlast it", () =>
   withDatabase({ ...OPTIONS, timeoutMs: 3_000 }, async ({ sim, dbs }) => {
