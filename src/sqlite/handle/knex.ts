@@ -9,10 +9,12 @@ import { Sqlite3Connection } from "./sqlite3-connection.ts";
 interface Config {
   readonly transactionTimeoutMs?: unknown;
   readonly wrapIdentifier?: unknown;
+  readonly connection?: { readonly mosaikClient?: ClientClass };
 }
 interface Client {
   readonly config: Config;
   readonly transacting?: boolean;
+  initializeDriver(): void;
   acquireConnection(): Promise<unknown>;
   _query(connection: unknown, query: { sql: string }): Promise<unknown>;
   transaction(work: (trx: Transactor) => unknown, ...args: unknown[]): KnexTransaction;
@@ -32,8 +34,18 @@ type KnexInstance<Inferred> =
   Inferred extends Record<"withUserParams", (params: never) => infer Plain> ? Plain : Inferred;
 
 const LIBRARY = { option: "knex", tested: "Knex 3.3" };
-/** A Knex that is created from a copy of `client.config` loads `sqlite3`. That rejects this flag, instead of writing to a database in memory. */
+const CLIENT_METHODS = [
+  "_driver",
+  "_query",
+  "acquireConnection",
+  "acquireRawConnection",
+  "initializeDriver",
+  "transaction",
+];
+/** If `adoptCopies` misses a copy of `client.config`, as in a second installation of Knex, `sqlite3` rejects this flag instead of writing to memory. */
 const CONNECTION = { filename: ":memory:", flags: ["of mosaik (create this instance with `knexOf`)"] };
+/** The prototypes that `adoptCopies` has changed. */
+const ADOPTING = /* @__PURE__ */ new WeakSet<Client>();
 const LOCK_ROW = /^insert into (.+) \(`is_locked`\) values \(\?\)$/;
 
 /**
@@ -69,7 +81,8 @@ export function knexClientOf<Factory extends KnexFactory>(
   checkDriverArguments(database);
   // Without a `connection`, Knex loads no native package and starts no pool.
   const { client } = Object(knex({ client: "sqlite3", useNullAsDefault: true } as never)) as { client: Client };
-  requireMethods(LIBRARY, client, ["_driver", "_query", "acquireConnection", "acquireRawConnection", "transaction"]);
+  requireMethods(LIBRARY, client, CLIENT_METHODS);
+  adoptCopies(Object.getPrototypeOf(client));
   // Knex clones a client without its constructor, so only `config` can hold settings.
   const hostOf = (config: Config): DriverHost => new DriverHost(database, config.transactionTimeoutMs);
 
@@ -83,7 +96,7 @@ export function knexClientOf<Factory extends KnexFactory>(
         wrapIdentifier: wrapIdentifier ?? undefined,
         // Migrations branch on this name.
         client: "sqlite3",
-        connection: CONNECTION,
+        connection: { ...CONNECTION, mosaikClient: new.target },
       });
     }
 
@@ -113,6 +126,22 @@ export function knexClientOf<Factory extends KnexFactory>(
   }
   // Some libraries recognize the dialect by this name, which a bundler must not change.
   return Object.defineProperty(MosaikClient, "name", { value: "Client_SQLite3" }) as never;
+}
+
+/**
+ * `config.client` must be "sqlite3", so for a copy of that config, Knex constructs its own client. Just before that would load the `sqlite3` package,
+ * this turns it into a client of the class that the copy's `connection` names. All other clients stay as they are.
+ */
+function adoptCopies(prototype: Client): void {
+  if (ADOPTING.has(prototype)) return;
+  ADOPTING.add(prototype);
+  const { initializeDriver } = prototype;
+  function adopt(this: Client): void {
+    const own = this.config.connection?.mosaikClient;
+    if (own !== undefined && Object.getPrototypeOf(this) === prototype) Object.setPrototypeOf(this, own.prototype);
+    initializeDriver.call(this);
+  }
+  Object.defineProperty(prototype, "initializeDriver", { value: adopt, writable: true, configurable: true });
 }
 
 /** Knex's migrator works on a clone of the client, whose `wrapIdentifier` is null except while a migration runs. */
