@@ -1,9 +1,11 @@
 /**
- * On SQLite, TypeORM derives generated ids from the last inserted id, and reloads the rows by them. If an upsert updates or skips a row, that id is
- * missing, or belongs to a different row. So an upsert gets a `RETURNING` clause, whose rows replace both steps.
+ * On SQLite, TypeORM derives an increment from the last inserted id, generates a UUID itself, and reloads the rows by these ids. If an upsert updates
+ * or skips a row, its id is then missing, was never stored, or belongs to a different row. So an upsert gets a `RETURNING` clause, whose rows replace
+ * all of these steps.
  *
- * After an insert, TypeORM does the following without an `await` in between: it reads the result's `raw`, calls `createGeneratedMap` for each
- * entity, and, if there are columns to reload, calls `isReturningSqlSupported` to decide whether it must.
+ * After an insert, TypeORM does the following without an `await` in between. For each entity, it reads the result's `raw`, calls
+ * `createGeneratedMap`, merges its own UUIDs into that map, and merges the map into the entity. If there are columns to reload, it then calls
+ * `isReturningSqlSupported` to decide whether it must.
  */
 import { quote } from "../sql/tokens.ts";
 import { firstWordsOf } from "../text/index.ts";
@@ -13,11 +15,13 @@ type Row = Readonly<Record<string, unknown>>;
 interface Column {
   readonly databaseName: string;
   readonly isGenerated: boolean;
+  readonly isPrimary: boolean;
   readonly generationStrategy?: string;
   setEntityValue(entity: object, value: unknown): void;
 }
 interface Metadata {
   readonly tablePath: string;
+  readonly primaryColumns: readonly Column[];
   getInsertionReturningColumns(): Column[];
 }
 export interface UpsertSource {
@@ -26,6 +30,8 @@ export interface UpsertSource {
     createGeneratedMap(metadata: Metadata, raw: unknown, index: number, count: number): object | undefined;
     isReturningSqlSupported(kind: string): boolean;
     prepareHydratedValue(value: unknown, column: Column): unknown;
+    /** Exists in the versions that have `jsonb` columns. */
+    wrapWithJsonFunction?(sql: string, column: Column): string;
   };
 }
 export interface RunnerResult {
@@ -37,6 +43,8 @@ export class Upserts {
   readonly #source: UpsertSource;
   /** The rows of the insert that TypeORM is processing, if that is an upsert. */
   #rows: readonly Row[] | undefined;
+  /** The map that was just created from them. */
+  #map: object | undefined;
   #skipsReload = false;
 
   constructor(source: UpsertSource) {
@@ -47,10 +55,13 @@ export class Upserts {
       const rows = this.#rows;
       if (rows === undefined) return createGeneratedMap.call(driver, metadata, raw, index, count);
       const columns = metadata.getInsertionReturningColumns();
-      // If the statement has skipped some rows, the others cannot be matched with their entities.
-      const map = rows.length === count ? this.#hydrate(rows[index] as Row, columns) : undefined;
+      // TypeORM can reload a single skipped row by a key that the application has provided.
+      if (rows.length < count && count === 1 && !columns.some((one) => one.isGenerated || one.isPrimary))
+        return undefined;
       if (index === count - 1) this.#skipsReload = columns.some(({ isGenerated }) => !isGenerated);
-      return map;
+      // If the statement has skipped some rows, the others cannot be matched with their entities.
+      this.#map = rows.length === count ? this.#hydrate(rows[index] as Row, returnedColumnsOf(metadata)) : {};
+      return this.#map;
     };
     driver.isReturningSqlSupported = (kind) => {
       const skipsReload = this.#skipsReload;
@@ -59,15 +70,31 @@ export class Upserts {
     };
   }
 
+  /** Keeps TypeORM's own UUIDs out of the maps of an upsert. */
+  watchMerges(manager: Record<string, (...args: unknown[]) => unknown>): void {
+    const { merge } = manager;
+    manager["merge"] = (target, into, ...sources) => {
+      const map = this.#map;
+      this.#map = undefined;
+      return map !== undefined && into === map ? map : merge?.call(manager, target, into, ...sources);
+    };
+  }
+
   /** Runs a statement of a query builder. */
   async run(sql: string, send: (sql: string) => Promise<RunnerResult>): Promise<RunnerResult> {
-    const columns = this.#returnedColumnsOf(sql);
-    const id = columns.find(({ generationStrategy }) => generationStrategy === "increment");
-    if (id === undefined) return this.#watchRaw(await send(sql), undefined);
-    const names = new Set(columns.map(({ databaseName }) => quote(databaseName)));
-    const result = await send(`${sql}\nRETURNING ${[...names].join(", ")}`);
+    const columns = this.#columnsOf(sql);
+    if (columns.length === 0) return this.#watchRaw(await send(sql), undefined);
+    const selected = new Set(columns.map((column) => this.#select(column)));
+    const result = await send(`${sql}\nRETURNING ${[...selected].join(", ")}`);
     const rows = result.records;
-    return this.#watchRaw(Object.assign(result, { raw: rows.at(-1)?.[id.databaseName] ?? 0, records: [] }), rows);
+    const id = columns.find(({ generationStrategy }) => generationStrategy === "increment");
+    if (id !== undefined) result.raw = rows.at(-1)?.[id.databaseName] ?? 0;
+    return this.#watchRaw(Object.assign(result, { records: [] }), rows);
+  }
+
+  #select(column: Column): string {
+    const name = quote(column.databaseName);
+    return `${this.#source.driver.wrapWithJsonFunction?.(name, column) ?? name} AS ${name}`;
   }
 
   #watchRaw(result: RunnerResult, rows: readonly Row[] | undefined): RunnerResult {
@@ -84,13 +111,14 @@ export class Upserts {
   }
 
   /** Empty unless the statement is an upsert of entities. With inheritance, several entities share a table. */
-  #returnedColumnsOf(sql: string): Column[] {
+  #columnsOf(sql: string): Column[] {
     if (!sql.includes(" ON CONFLICT ") || sql.trimEnd().endsWith(";")) return [];
     const words = firstWordsOf(sql, Infinity);
-    if (words[0] !== "insert" || !words.includes("values") || words.includes("returning")) return [];
+    const start = words[0] === "with" ? words.indexOf("insert") : 0;
+    if (words[start] !== "insert" || !words.includes("values") || words.includes("returning")) return [];
     return this.#source.entityMetadatas
-      .filter(({ tablePath }) => quote(tablePath).toLowerCase() === words[2])
-      .flatMap((metadata) => metadata.getInsertionReturningColumns());
+      .filter(({ tablePath }) => quote(tablePath).toLowerCase() === words[start + 2])
+      .flatMap(returnedColumnsOf);
   }
 
   #hydrate(row: Row, columns: readonly Column[]): object {
@@ -99,4 +127,10 @@ export class Upserts {
       column.setEntityValue(map, this.#source.driver.prepareHydratedValue(row[column.databaseName], column));
     return map;
   }
+}
+
+/** The columns that TypeORM would generate or reload. A reload includes the key. */
+function returnedColumnsOf(metadata: Metadata): Column[] {
+  const columns = metadata.getInsertionReturningColumns();
+  return columns.every(({ isGenerated }) => isGenerated) ? columns : [...metadata.primaryColumns, ...columns];
 }

@@ -7,7 +7,7 @@ import { convertBlobs, objectsOf } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Value } from "../types.ts";
 import { checkDriverArguments, DriverHost, hasForeignKeys, requireMethods, sqliteFailureOf } from "./driver-support.ts";
 import { queryableOf, registerOrmTransaction } from "./orm-transactions.ts";
-import { lockMigrations, type MigrationRunner, type MigrationSource } from "./typeorm-migrations.ts";
+import { type MigrationRunner, type MigrationSource, TypeormMigrations } from "./typeorm-migrations.ts";
 import { type RunnerResult, type UpsertSource, Upserts } from "./typeorm-upserts.ts";
 
 /** The parts of TypeORM that the driver uses. */
@@ -24,11 +24,20 @@ interface Source extends MigrationSource, UpsertSource {
 }
 type Manager = Record<string, (...args: unknown[]) => unknown>;
 interface Runner extends MigrationRunner {
+  readonly isTransactionActive: boolean;
   isReleased: boolean;
-  readonly manager: object;
+  readonly manager: Manager;
   query(sql: string, params?: unknown, isStructured?: boolean): Promise<unknown>;
 }
 type RunnerClass = new (driver: object) => Runner;
+
+/** What the runners of one data source share. */
+interface RunnerParts {
+  readonly host: DriverHost;
+  readonly upserts: Upserts;
+  /** The connections that `destroy` has to roll back. */
+  readonly inTransaction: Set<DatabaseConnection>;
+}
 
 const LIBRARY = { option: "DataSource", tested: "TypeORM 0.3.31 and 1.1" };
 const DRIVER_METHODS = ["createQueryRunner", "normalizeType", "createGeneratedMap", "isReturningSqlSupported"];
@@ -37,8 +46,8 @@ const TRANSACTIONAL_METHODS = ["transaction", "save", "remove", "softRemove", "r
 /** The options of TypeORM's native SQLite drivers. */
 const IGNORED_OPTIONS =
   /^(prepareDatabase|readonly|key|flags|fileMustExist|timeout|busyTimeout|busyErrorRetry|verbose|enableWAL|nativeBinding|statementCacheSize)$/;
-/** The `lastInsertRowid` of each statement without columns, by its empty rows, which are all that TypeORM passes on. */
-const ROWIDS = /* @__PURE__ */ new WeakMap<object, number | bigint>();
+/** More about each statement, by its rows, which are all that TypeORM passes on. */
+const OUTCOMES = /* @__PURE__ */ new WeakMap<object, { rowid: number | bigint; hasColumns: boolean }>();
 
 /**
  * Returns a TypeORM data source for `database`, which you still have to `initialize()`. Each query runner has its own
@@ -66,6 +75,7 @@ export function typeormOf<Class extends new (options: never) => object>(
   const closeAsync = async (): Promise<void> => {
     await Promise.all([...inTransaction].map((connection) => connection.close()));
     inTransaction.clear();
+    migrations.close();
   };
   // TypeORM uses this shared connection only to turn foreign keys on, which they are already.
   const expo = { openDatabaseAsync: async () => ({ runAsync: async () => {}, closeAsync }) };
@@ -74,41 +84,39 @@ export function typeormOf<Class extends new (options: never) => object>(
   requireMethods(LIBRARY, driver, DRIVER_METHODS);
   const shared = driver.createQueryRunner();
   requireMethods(LIBRARY, shared, ["connect", "query", "release", "beforeMigration", "afterMigration"]);
-  const OwnRunner = runnerClassOf(shared.constructor as RunnerClass, source, host, inTransaction);
+  const upserts = new Upserts(source);
+  const OwnRunner = runnerClassOf(shared.constructor as RunnerClass, source, { host, upserts, inTransaction });
   // TypeORM shares one runner for SQLite, on which concurrent transactions would mix.
   driver.createQueryRunner = () => new OwnRunner(driver);
   source.createQueryRunner = (mode) => {
     const runner = createQueryRunner.call(source, mode);
+    upserts.watchMerges(runner.manager);
     registerOrmTransaction(runner.manager, queryableOf(runner));
     return runner;
   };
   const { normalizeType } = driver;
   driver.normalizeType = (column) => (column.type === Buffer ? "blob" : normalizeType.call(driver, column));
+  const migrations = new TypeormMigrations(source, host);
   const { createEntityManager } = source;
-  source.createEntityManager = (runner) => addScopes(createEntityManager.call(source, runner), host);
-  addScopes(source.manager, host);
-  lockMigrations(source, host);
+  source.createEntityManager = (runner) => addScopes(createEntityManager.call(source, runner), host, migrations);
+  addScopes(source.manager, host, migrations);
   return source as never;
 }
 
-function addScopes(manager: Manager, host: DriverHost): Manager {
+function addScopes(manager: Manager, host: DriverHost, migrations: TypeormMigrations): Manager {
   const prototype: Manager = Object.getPrototypeOf(manager);
   for (const name of TRANSACTIONAL_METHODS)
     manager[name] = function (...args) {
-      return host.runScoped(() => prototype[name]?.apply(this, args));
+      return migrations.runInTurn(() => host.runScoped(() => prototype[name]?.apply(this, args)));
     };
   return manager;
 }
 
-/** @param inTransaction - the connections that `destroy` has to roll back */
 function runnerClassOf(
   Base: RunnerClass,
-  source: Source,
-  host: DriverHost,
-  inTransaction: Set<DatabaseConnection>,
+  { driver }: Source,
+  { host, upserts, inTransaction }: RunnerParts,
 ): RunnerClass {
-  const { driver } = source;
-  const upserts = new Upserts(source);
   return class extends Base {
     readonly #connection = host.connect();
     readonly #execute = executorOf(this.#connection);
@@ -138,7 +146,9 @@ function runnerClassOf(
       const send = async (text: string): Promise<RunnerResult> => {
         const result = (await super.query(text, params, true)) as RunnerResult;
         // For Expo, TypeORM goes by a statement's first words, and so drops the rows of an `INSERT` with `RETURNING`.
-        result.raw = ROWIDS.get(result.records) ?? result.records;
+        const outcome = OUTCOMES.get(result.records);
+        // A `RETURNING` that only mosaik has added must not show.
+        result.raw = outcome?.hasColumns && text === sql ? result.records : outcome?.rowid;
         return result;
       };
       return isStructured ? await upserts.run(sql, send) : (await send(sql)).raw;
@@ -206,7 +216,7 @@ async function execute(connection: DatabaseConnection, sql: string, params?: Par
     } = await connection.query<Value[]>(sql, values, { arrays: true });
     for (const row of rows) convertBlobs(row);
     const records = objectsOf(columns, rows);
-    if (columns.length === 0) ROWIDS.set(records, lastInsertRowid ?? 0);
+    OUTCOMES.set(records, { rowid: lastInsertRowid ?? 0, hasColumns: columns.length > 0 });
     return { changes, lastInsertRowId: lastInsertRowid, getAllAsync: async () => records };
   } catch (cause) {
     const failure = sqliteFailureOf(cause);

@@ -156,9 +156,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/sqlite-thread\//,
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
   },
-  // All calls inside a transaction's callback belong to it, and those inside a cache's computation to that one.
+  // All calls inside a transaction's callback or a migration belong to it, and those inside a cache's computation to that one.
   {
-    path: /^src\/sqlite\/(calls\/(transaction|orm-scopes)|connection\/open-transactions)\.ts$/,
+    path: /^src\/sqlite\/(calls\/(transaction|orm-scopes)|connection\/open-transactions|handle\/typeorm-migrations)\.ts$/,
     names: names("node:async_hooks"),
   },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.

@@ -53,6 +53,11 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/system/tools/sql-drivers.tools.ts",
     find: () => findDrivers(tool("python")).python,
   },
+  {
+    name: "sql-drivers",
+    tests: "test/system/tools/sql-typeorm.tools.ts",
+    find: () => findDrivers(tool("python")).python,
+  },
   { name: "libsql", tests: "test/system/tools/sql-tools.tools.ts", find: () => findSqlTools(tool("python")) },
   {
     name: "migration tools",

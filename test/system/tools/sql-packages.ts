@@ -53,8 +53,8 @@ export function findMigrationTools(python: Program) {
   };
 }
 
-/** Installs every driver that the manual names, and the usual SQLite drivers. Those need a newer Node than 20. @throws MissingPeer */
-export function findDrivers(python: Program) {
+/** Returns a `node_modules` with the oldest TypeORM that the manual names, and the libraries that `findSqlModules` lacks. @throws MissingPeer */
+function findOtherModules(): string {
   const family = (first: string, ...others: string[]): string[] => {
     const version = versionOf(newest(first));
     return [first, ...others].map((name) => `${name}@${version}`);
@@ -64,6 +64,19 @@ export function findDrivers(python: Program) {
     ...family("@mikro-orm/core", "@mikro-orm/libsql", "@mikro-orm/sqlite"),
     ...family("@prisma/client", "prisma", "@prisma/adapter-libsql", "@prisma/adapter-better-sqlite3"),
   ];
+  return join(npmPackage("typeorm", "0.3.31", ...others), "node_modules");
+}
+
+/** @throws MissingPeer */
+export function findTypeorms(): { name: string; modules: string }[] {
+  return [
+    { name: "TypeORM 1", modules: findSqlModules() },
+    { name: "TypeORM 0.3", modules: findOtherModules() },
+  ];
+}
+
+/** Installs every driver that the manual names, and the usual SQLite drivers. Those need a newer Node than 20. @throws MissingPeer */
+export function findDrivers(python: Program) {
   const nativeModules = join(
     npmPackage("sqlite3", versionOf(newest("sqlite3")), newest("better-sqlite3")),
     "node_modules",
@@ -71,7 +84,7 @@ export function findDrivers(python: Program) {
   compileSqlite3(nativeModules);
   return {
     modules: findSqlModules(),
-    otherModules: join(npmPackage("typeorm", "0.3.31", ...others), "node_modules"),
+    otherModules: findOtherModules(),
     nativeModules,
     node: nodeOf(NODE),
     python: withPackages(python, PYTHON),
