@@ -1,5 +1,4 @@
 /** Takes a group whose store is closed out of a data directory. */
-import { basename, dirname } from "node:path";
 import { codeOf, type FileSystem } from "./file-system.ts";
 import { listOf } from "./list-stored-groups.ts";
 import { ASIDE, GROUPS, LOST, STAGED } from "./store-folder.ts";
@@ -41,15 +40,15 @@ export async function moveAside(
   onFolder?: (path: string) => Promise<void>,
 ): Promise<void> {
   if (folders.length === 0) return;
-  for (const folder of [dirname(aside), aside]) {
+  for (const folder of [parentOf(aside), aside]) {
     await files.makeDirectory(folder);
     await onFolder?.(folder);
-    await files.syncDirectory(dirname(folder));
+    await files.syncDirectory(parentOf(folder));
   }
   for (const folder of folders) {
-    await files.rename(folder, `${aside}/${basename(dirname(folder))}`);
+    await files.rename(folder, `${aside}/${parentOf(folder).split("/").at(-1)}`);
     await files.syncDirectory(aside);
-    await files.syncDirectory(dirname(folder));
+    await files.syncDirectory(parentOf(folder));
   }
 }
 
@@ -74,6 +73,10 @@ export async function discardGroup(
   for (const name of copies) await files.removeFolder(`${aside}/${name}`);
   if (copies.length > 0) await files.syncDirectory(aside);
   return copies.length > 0;
+}
+
+function parentOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/"));
 }
 
 async function exists(files: FileSystem, path: string): Promise<boolean> {
