@@ -245,8 +245,9 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   const best = mostCredible(views);
   const { voters = 0, votersConnected = 0, name, leader } = best?.view ?? {};
   const hasMajority = votersConnected * 2 > voters;
+  const hasLeader = online.length > 0 || views.some(({ view }) => view.isCatchingUp === true);
   // A leader without a majority steps down a moment later.
-  const takesWrites = online.length > 0 && (leading === undefined || hasMajority);
+  const takesWrites = hasLeader && (leading === undefined || hasMajority);
   const database = summarizeDatabase(views.map(({ by, view }) => ({ node: names.of(by.id), database: view.database })));
   return {
     id,

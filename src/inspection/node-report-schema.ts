@@ -109,6 +109,8 @@ const groupReport = object({
   isObserver: optional(boolean),
   term: optional(number),
   leader: optional(text),
+  /** The member is not online, but its group has a leader that serves. Since 0.10.0. */
+  isCatchingUp: optional(boolean),
   /** The ids of the voters. */
   voterIds: optional(texts),
   /** The ids of the voters that this member cannot reach. */

@@ -7,25 +7,24 @@ export interface NoLeaderReason {
   readonly state: GroupState;
   /** What the group waits for, as the end of a message. */
   readonly reason: string;
+  /** There is a leader, but this member is too far behind to use it. Default: false. */
+  readonly isCatchingUp?: boolean;
 }
 export const DEFAULT_NO_LEADER_REASON: NoLeaderReason = { state: "offline", reason: "no leader is known" };
 
 /** The error for a command that was not sent because there was no leader. */
 export function noLeaderBeforeDeadline(
   rejected: readonly unknown[],
-  { state, reason }: NoLeaderReason,
+  { state, reason, isCatchingUp }: NoLeaderReason,
   cause: unknown,
 ): MosaikError {
-  return mosaikError(
-    "group-offline",
-    `the command was not sent, because no leader was available before the deadline: ${reason}`,
-    {
-      outcome: "not-applied",
-      details: { state },
-      hidden: { rejected },
-      cause,
-    },
-  );
+  const why = isCatchingUp === true ? "" : ", because no leader was available";
+  return mosaikError("group-offline", `the command was not sent${why} before the deadline: ${reason}`, {
+    outcome: "not-applied",
+    details: { state },
+    hidden: { rejected },
+    cause,
+  });
 }
 
 export function closedBeforeSending(cause: unknown): MosaikError {

@@ -193,8 +193,9 @@ export class ReadServer {
   }
 }
 
-function unconfirmed({ state, reason }: NoLeaderReason): MosaikError {
-  return mosaikError("group-offline", `no leader confirmed the read before the deadline: ${reason}`, {
+function unconfirmed({ state, reason, isCatchingUp }: NoLeaderReason): MosaikError {
+  const what = isCatchingUp === true ? "the read was not answered" : "no leader confirmed the read";
+  return mosaikError("group-offline", `${what} before the deadline: ${reason}`, {
     details: { state },
     hidden: { rejected: [] },
   });

@@ -1,11 +1,12 @@
 import { describePeer } from "../../discovery/index.ts";
-import { type GroupState, isError } from "../../env/index.ts";
+import { DEPLOY_QUIET_MS, type GroupState, isError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { CustomStoreCalls, IncarnationId } from "../../storage/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
+import { peerOf } from "../log/member-id.ts";
 import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import { DelayedVersion } from "./delayed-version.ts";
@@ -94,6 +95,16 @@ export class Health {
     return formation.isDormant(newer?.map((voter) => voter.member));
   }
 
+  /** This member is offline, although its group has a leader that serves. */
+  get isCatchingUp(): boolean {
+    return this.#voters.catchUp !== undefined;
+  }
+
+  /** The voters, as far as this member can know them. See `VoterHealth.all`. */
+  get voters(): readonly PeerId[] {
+    return this.#voters.all.map(peerOf);
+  }
+
   get voterCount(): number {
     return this.#voters.count;
   }
@@ -139,16 +150,21 @@ export class Health {
   refresh(state: GroupState | undefined, isReady: boolean): void {
     const { problems } = this.#options;
     this.#voters.refresh();
-    if (state !== "online" || isReady) problems.end("waiting", "vote");
+    if (state !== "online" || isReady || this.#options.isObserver) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
     // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
     const leader = this.#options.member.raftNode?.leader;
     const isLed = leader !== undefined && leader !== this.#options.selfId && !this.missingVoters.includes(leader);
     const isCutOff = leader !== undefined && !isLed && !this.#options.isObserver && !this.#voters.hasMajority;
     const isOffline = state !== undefined && (state !== "online" || isCutOff);
-    const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
+    const reason = isOffline ? this.offline : undefined;
+    const text = reason?.text ?? "";
+    // A separate key restarts the quiet time, so that an election during a long copy is not logged.
+    if (reason?.isCatchingUp === true) problems.begin("waiting", "catch-up", text, { quietMs: DEPLOY_QUIET_MS });
+    else problems.end("waiting", "catch-up");
+    const code = reason?.isCatchingUp === true ? undefined : reason?.code;
     // Without a majority, a different diagnosis does not mean that the voters have returned.
-    const lacksQuorum = state === undefined || (isOffline && !this.#voters.hasMajority);
+    const lacksQuorum = state === undefined || (isOffline && !this.#voters.hasMajority && !this.isCatchingUp);
     for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const) {
       if (one === code) continue;
       if (lacksQuorum && (one === "no-quorum" || one === "no-candidate")) problems.withdraw(one, "");
@@ -211,8 +227,9 @@ export class Health {
     this.#voters.recordClosed(peer, close);
   }
 
-  /** Logs a new leader, and a damaged file. */
-  onView({ leader, term, isClosed }: MemberView): void {
+  /** Logs a new leader and a damaged file, and reports the voters once the leader is lost. */
+  onView({ raftNode, leader, term, isClosed }: MemberView): void {
+    if (!isClosed) this.lastVoters.onLeader(raftNode);
     if (!isClosed) this.#fileProblems.reportDamage();
     if (isClosed || leader === undefined || leader === this.#leader) return;
     this.#leader = leader;

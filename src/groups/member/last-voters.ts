@@ -14,12 +14,22 @@ type Report = MemberFrame & { type: "last-voters" };
 export class LastVoters {
   readonly #context: Pick<MemberContext, "connections"> & Pick<MemberOptions, "knownVoters">;
   readonly #reports = new WeakMap<MemberConnection, Report>();
+  #hadLeader = false;
 
   constructor(context: Pick<MemberContext, "connections"> & Pick<MemberOptions, "knownVoters">) {
     this.#context = context;
   }
 
-  /** Members that were connected under a leader have the same voters, so a report is needed only on a new connection. */
+  /** Voters that were connected under a leader know each other, but a learner may still have been catching up when that leader was lost. */
+  onLeader(raftNode: RaftNode | undefined): void {
+    const hadLeader = this.#hadLeader;
+    this.#hadLeader = raftNode?.leader !== undefined;
+    if (!hadLeader || this.#hadLeader || raftNode?.role !== "voter") return;
+    for (const connection of this.#context.connections.all)
+      if (connection.status.canVote && !raftNode.voters.includes(connection.member)) this.sendTo(connection, raftNode);
+  }
+
+  /** Does nothing while there is a leader. */
   sendTo(connection: MemberConnection, raftNode: RaftNode | undefined): void {
     if (raftNode === undefined || raftNode.leader !== undefined || !raftNode.isOpen) return;
     const voters = raftNode.voters.map((member) => {

@@ -19,7 +19,7 @@ import {
   undecidedText,
 } from "./forming-texts.ts";
 import type { HealthOptions } from "./health.ts";
-import { heldByObserver, type OfflineReason, type ServingRival, whyOffline } from "./offline-reason.ts";
+import { catchingUp, heldByObserver, type OfflineReason, type ServingRival, whyOffline } from "./offline-reason.ts";
 import type { RoleProblems } from "./role-problems.ts";
 import type { VoterHealth } from "./voter-health.ts";
 
@@ -67,7 +67,9 @@ export class OfflineDiagnosis {
     if (this.#options.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.diskStuckText };
     // A lost quorum matters more.
     const ofFile = this.#options.fileProblems.offline;
-    if (ofFile !== undefined && (this.#voters.hasMajority || isObserver)) return ofFile;
+    const { catchUp } = this.#voters;
+    if (ofFile !== undefined && (this.#voters.hasMajority || isObserver || catchUp !== undefined)) return ofFile;
+    if (catchUp !== undefined) return catchingUp(group, this.#options.describe(catchUp.leader), catchUp);
     const withoutCandidate = this.#noCandidateAdvice;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
     const forming = this.#options.member.raftNode === undefined ? this.#formingWaitReason : undefined;
@@ -88,6 +90,8 @@ export class OfflineDiagnosis {
     const { isUnfit } = this.#options.member.status();
     const reason = whyOffline({
       isOnline: this.#options.member.raftNode?.isOnline === true,
+      mayBeElecting: this.#voters.isLogOutdated && !this.#options.formation.isLeaderlessForLong,
+      followsVoter: isObserver && this.#followsVoter,
       hasNeverForming: eligible.some(({ status }) => status.neverForms === true),
       group,
       expect,
@@ -107,6 +111,11 @@ export class OfflineDiagnosis {
     });
     const { silent } = this.#options.formation.wait;
     return silent.length === 0 ? reason : { ...reason, text: `${reason.text}. ${noAnswerFrom(silent)}` };
+  }
+
+  get #followsVoter(): boolean {
+    const { raftNode } = this.#options.member;
+    return raftNode !== undefined && (raftNode.seesVoter || raftNode.leader !== undefined);
   }
 
   /** This member gave up its backup to join an existing group, from which it has received nothing. */

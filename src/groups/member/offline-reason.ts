@@ -1,4 +1,5 @@
 import { type ProblemCode, utcText } from "../../env/index.ts";
+import type { CatchUpState } from "./catch-up-state.ts";
 
 /** A voter that this member is not connected to, as messages name it. */
 export interface MissingVoter {
@@ -45,12 +46,18 @@ export interface OfflineView {
   readonly isSearching?: boolean;
   /** This member has caught up with a leader, so only a call is waiting. Default: false. */
   readonly isOnline?: boolean;
+  /** The missing voters may have been replaced, and the leader was lost only just now. Default: false. */
+  readonly mayBeElecting?: boolean;
+  /** This observer is connected to a voter, or to a member that follows one. Default: false. */
+  readonly followsVoter?: boolean;
 }
 
 export interface OfflineReason {
   readonly code: ProblemCode;
   /** The cause and the remedy. Errors and the log use the same words. */
   readonly text: string;
+  /** The group works, and this member needs only time. Default: false. */
+  readonly isCatchingUp?: boolean;
 }
 
 /** The steps that drop an incarnation of a group. */
@@ -60,6 +67,7 @@ export const HOW_TO_DISCARD =
 const NEVER_FORMING = ". Members whose `formation` forbids them to form the group do not count";
 const UNANSWERED =
   "has not answered: it may be overloaded or unreachable, or waiting for a write that no majority can store";
+const LEADERLESS = "has no leader that serves: if this persists, check the problems of its voters";
 const FIX_IN_MEMORY =
   "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover`";
 /** An unreachable voter may be running behind a partition or with an empty disk, where a restart does not help. */
@@ -86,10 +94,15 @@ export function whyOffline(view: OfflineView): OfflineReason {
     const needed = majorityOf(count);
     if (seen >= needed && view.isOnline === true)
       return { code: "waiting", text: `the leader of group ${name} ${UNANSWERED}` };
-    if (seen >= needed) return { code: "waiting", text: `group ${name} is electing a leader` };
+    if (seen >= needed || view.mayBeElecting === true)
+      return { code: "waiting", text: `group ${name} is electing a leader` };
     const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
     const fix = adviceWithoutQuorum(view);
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
+  }
+  if (view.followsVoter === true) {
+    const cause = view.isOnline === true ? `the leader of group ${name} ${UNANSWERED}` : `group ${name} ${LEADERLESS}`;
+    return { code: "waiting", text: cause };
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
   const initialMembers = members + (isUnfit === true ? 0 : 1);
@@ -109,6 +122,18 @@ export function whyOffline(view: OfflineView): OfflineReason {
     code: "waiting",
     text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`${view.hasNeverForming === true ? NEVER_FORMING : ""}`,
   };
+}
+
+/** @param leader - as messages name it */
+export function catchingUp(
+  group: string,
+  leader: string,
+  { applied, goal, needsSnapshot }: CatchUpState,
+): OfflineReason {
+  const entries = applied < goal ? `, and has applied ${applied} of ${goal} log entries` : "";
+  const progress = needsSnapshot ? ", and is copying a snapshot" : entries;
+  const text = `this member is catching up with group \`${group}\`, whose leader is ${leader}${progress}`;
+  return { code: "waiting", text, isCatchingUp: true };
 }
 
 function adviceWithoutQuorum({ rival, isInMemory, isDormant, isRestoreBlocked, mayBeDiscarded }: OfflineView): string {

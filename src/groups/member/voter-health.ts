@@ -4,6 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { peerOf } from "../log/member-id.ts";
+import { type CatchUpState, catchUpStateOf, highestCommitOf } from "./catch-up-state.ts";
 import type { HealthOptions } from "./health.ts";
 import type { LastVoters } from "./last-voters.ts";
 import { type MissingVoter, type OfflineView, voterLost } from "./offline-reason.ts";
@@ -41,6 +42,8 @@ interface VoterHealthOptions
  *
  * A voter leaves `#lost` only once it is reachable beyond doubt, or no longer votes. So a member that loses its own
  * quorum does not report that the others are back.
+ *
+ * The log of a member that is catching up may name voters that were replaced long ago, so that member reports none as missing.
  */
 export class VoterHealth {
   readonly #options: VoterHealthOptions;
@@ -55,8 +58,40 @@ export class VoterHealth {
     this.#silentVoters = new UnresponsiveVoters(options.env.clock, options.timing);
   }
 
+  /** Set while this member is offline, although its group has a leader that serves. */
+  get catchUp(): CatchUpState | undefined {
+    const { member, connections, isObserver } = this.#options;
+    const { raftNode } = member;
+    if (raftNode === undefined || raftNode.isOnline) return undefined;
+    const responsive = connections.all.filter((connection) => !this.#silentVoters.has(connection.member));
+    return catchUpStateOf(raftNode, responsive, isObserver);
+  }
+
+  /** The voters in this member's log. If those may be out of date while there is a leader, the connected members that vote. */
+  get all(): readonly MemberId[] {
+    const { member, connections } = this.#options;
+    const { raftNode } = member;
+    if (raftNode === undefined) return [];
+    if (!this.isLogOutdated || this.catchUp === undefined) return raftNode.voters;
+    const others = connections.all
+      .filter(({ status }) => status.incarnation === raftNode.incarnation && status.role === "voter")
+      .map(({ member }) => member);
+    return raftNode.role === "voter" && raftNode.leader !== undefined ? [raftNode.self, ...others] : others;
+  }
+
+  /** This member lacks committed entries, which may have replaced the voters that it cannot reach. */
+  get isLogOutdated(): boolean {
+    const { member, connections } = this.#options;
+    const { raftNode } = member;
+    if (raftNode === undefined || raftNode.isOnline) return false;
+    if (raftNode.commit >= highestCommitOf(raftNode, connections.all)) return false;
+    // Without a leader, the voters' commit indexes often differ by a few entries.
+    if (raftNode.role === "voter" && this.catchUp === undefined) return false;
+    return raftNode.voters.some((voter) => !this.isReachable(voter));
+  }
+
   get count(): number {
-    return this.#options.member.raftNode?.voters.length ?? 0;
+    return this.all.length;
   }
 
   /** Voters that this node can reach, itself included. */
@@ -113,7 +148,7 @@ export class VoterHealth {
   }
 
   get unreachable(): readonly MemberId[] {
-    return (this.#options.member.raftNode?.voters ?? []).filter((voter) => !this.isReachable(voter));
+    return this.all.filter((voter) => !this.isReachable(voter));
   }
 
   get missingDetails(): readonly MissingVoter[] {
@@ -161,6 +196,7 @@ export class VoterHealth {
 
   reportLost(isWitness: boolean): void {
     const { problems, group, events, member } = this.#options;
+    if (this.isLogOutdated) return this.#withdrawLost();
     const silent = this.missing;
     const inDoubt = member.raftNode?.voters.filter((voter) => this.#silentVoters.isInDoubt(voter)).map(peerOf) ?? [];
     for (const [peer, isOpen] of this.#lost) {
@@ -181,6 +217,13 @@ export class VoterHealth {
       const text = voterLost(group, this.count, missing, this.#missingVoterInfo(peer));
       const quietMs = this.#closed.get(peer)?.isOrderly === true ? DEPLOY_QUIET_MS : this.logDelayMsOf([peer]);
       problems.begin("voter-lost", peer, text, { quietMs });
+    }
+  }
+
+  #withdrawLost(): void {
+    for (const peer of this.#lost.keys()) {
+      this.#lost.set(peer, false);
+      this.#options.problems.withdraw("voter-lost", peer);
     }
   }
 

@@ -119,7 +119,8 @@ export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: 
     isObserver: member.connections.isObserver,
     term: member.term,
     leader: member.leader,
-    voterIds: raftNode?.voters.map(peerOf) ?? [],
+    isCatchingUp: health.isCatchingUp || undefined,
+    voterIds: health.voters,
     missingIds: health.missingVoters,
     position: member.position,
     perSecond: history.perSecond(id, member),
@@ -165,7 +166,7 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
     const known = relayedBy.get(remoteId) ?? [];
     if (by !== undefined && !known.includes(by)) relayedBy.set(remoteId, [...known, by]);
   }
-  const voters = new Set(groups.members.flatMap(({ member }) => member.raftNode?.voters.map(peerOf) ?? []));
+  const voters = new Set(groups.members.flatMap(({ member }) => member.health.voters));
   const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
   const peers = new Map<PeerId, PeerReport>();
   const add = (id: PeerId, entry: PeerEntry | undefined): void => {
