@@ -9,5 +9,5 @@ export { hash, hashBytes, ID_BYTES, idOfName, type PeerId, UniqueId } from "./id
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
 export { parseKeyJson, problemWithTokenText, savedText, savedToken, unquotedText } from "./normalize-text.ts";
 export { countPemBlocks, isPem, pemBlocks, problemWithKeyText } from "./pem.ts";
-export { decodeUtf16, plainSecret, problemWithSecret, Secret, secretsOf } from "./secret.ts";
+export { decodeUtf16, PROOF_BYTES, plainSecret, problemWithSecret, Secret, secretsOf } from "./secret.ts";
 export { HeldProofs, SecretProofs } from "./secret-proofs.ts";

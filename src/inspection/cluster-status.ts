@@ -74,14 +74,14 @@ export interface ProblemSummary {
 }
 
 export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected">, VersionSummary {
-  /** The short id if the group has its own secret, or if no node that answered knows its name. */
+  /** The short id if the group is hidden from this client, or if no node that answered knows its name. */
   readonly name: string;
   readonly takesWrites: boolean;
   /** Only if all members are dead or frozen. `voters` is then 0, unless an observer answered. */
   readonly isLost?: true;
   /** The group has no leader, and enough voters for one. It takes about a second. */
   readonly isElecting: boolean;
-  /** The leader's name. Null if there is no leader, or if the group has its own secret. */
+  /** The leader's name. Null if there is no leader, or if the group is hidden. */
   readonly leader: string | null;
   /** Names of the unreachable voters. */
   readonly missing: readonly string[];
@@ -90,9 +90,9 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   /** Commands applied so far. */
   readonly position: number | null;
   readonly perSecond: number | null;
-  /** Null if the group runs a custom state machine or has its own secret. */
+  /** Null if the group runs a custom state machine or is hidden. */
   readonly collections: CollectionsSummary | null;
-  /** Only for a SQLite database, unless it has a group secret. */
+  /** Only for a SQLite database, unless it is hidden. */
   readonly database?: DatabaseSummary;
 }
 
@@ -129,7 +129,7 @@ export interface MembershipSummary {
   readonly isObserver?: boolean;
 }
 
-/** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the role is hidden because the group has its own secret. */
+/** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the group is hidden, and so is the role. */
 export type RoleSummary = "leads" | "votes" | "follows" | "silent" | "member";
 
 /** A problem and the node that reported it, with times on this host's clock. */
@@ -230,12 +230,18 @@ function viewsOf(
       groups.set(view.id, [...views, { by, view }]);
     }
   }
-  return [...groups].sort(([a, [one]], [b, [two]]) => compare(one?.view.name ?? a, two?.view.name ?? b));
+  return [...groups].sort(([a, ones], [b, twos]) => compare(nameIn(ones) ?? a, nameIn(twos) ?? b));
 }
 
-/** Prefers the leader's view, then that of the member connected to the most voters. */
+/** Only some members may show a hidden group, for example during an upgrade or a change of its rule. */
+function nameIn(views: readonly View[]): string | undefined {
+  return views.find(({ view }) => view.name !== undefined)?.view.name;
+}
+
+/** Prefers the leader's view, then that of the member connected to the most voters, then one that is not hidden. */
 function mostCredible(views: readonly View[]): View | undefined {
-  const rank = ({ view }: View): number => (view.state === "online" ? 1_000 : 0) + view.votersConnected;
+  const rank = ({ view }: View): number =>
+    (view.state === "online" ? 1_000 : 0) + view.votersConnected + (view.name === undefined ? 0 : 0.5);
   return leaderAmong(onlineAmong(views)) ?? [...views].sort((a, b) => rank(b) - rank(a))[0];
 }
 
@@ -243,7 +249,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   const online = onlineAmong(views);
   const leading = leaderAmong(online);
   const best = mostCredible(views);
-  const { voters = 0, votersConnected = 0, name, leader } = best?.view ?? {};
+  const { voters = 0, votersConnected = 0, leader } = best?.view ?? {};
   const hasMajority = votersConnected * 2 > voters;
   const hasLeader = online.length > 0 || views.some(({ view }) => view.isCatchingUp === true);
   // A leader without a majority steps down a moment later.
@@ -251,7 +257,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   const database = summarizeDatabase(views.map(({ by, view }) => ({ node: names.of(by.id), database: view.database })));
   return {
     id,
-    name: name ?? knownName ?? UniqueId.short(id as UniqueId),
+    name: nameIn(views) ?? knownName ?? UniqueId.short(id as UniqueId),
     takesWrites,
     isElecting: !takesWrites && hasMajority,
     leader: !takesWrites || leader === undefined ? null : names.of(leader),

@@ -15,11 +15,14 @@ import {
 
 const GROUP = UniqueId.from("stock");
 const READ = { group: GROUP, proof: Uint8Array.of(1, 2), collection: "flags", key: "a", isCurrent: true, known: 300 };
+const PROOF = new Uint8Array(32).fill(7);
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 test("questions have these bytes, since nodes of other versions read them", () => {
   const written: readonly (readonly [Question, string])[] = [
-    [{ id: 1, topic: TOPIC.events, since: 300 }, "0104ac02"],
+    [{ id: 1, topic: TOPIC.metrics, since: 300 }, "0103ac02"],
+    [{ id: 1, topic: TOPIC.events, since: 300, groupProofs: [] }, "0104ac0200"],
+    [{ id: 1, topic: TOPIC.report, since: 0, groupProofs: [PROOF, PROOF] }, `01010002${"07".repeat(64)}`],
     [
       { id: 2, topic: TOPIC.content, since: 0, read: READ },
       `020600${hex(UniqueId.toBytes(GROUP))}020102${"05"}${hex(Buffer.from("flags"))}01${"010161"}${"01ac02"}`,
@@ -34,6 +37,12 @@ test("questions have these bytes, since nodes of other versions read them", () =
     // A later version may append fields.
     deepEqual(decodeQuestion(Buffer.from(`${bytes}ffff`, "hex")), question);
   }
+});
+
+test("a question of 0.9.0 asks for no hidden group, and a question has a limited number of whole proofs", () => {
+  deepEqual(decodeQuestion(Buffer.from("0104ac02", "hex")), { id: 1, topic: TOPIC.events, since: 300 });
+  for (const groupProofs of [Array(LIMITS.inspectorGroupSecretsMax + 1).fill(PROOF), [PROOF.subarray(1)]])
+    throws(() => decodeQuestion(encodeQuestion({ id: 1, topic: TOPIC.report, since: 0, groupProofs })), DecodeError);
 });
 
 test("a reason that is too long is cut, so that its reader gets the refusal", () => {

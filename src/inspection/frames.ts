@@ -1,6 +1,6 @@
 import { decodeTickets, encodeTickets, type Ticket } from "../discovery/index.ts";
 import { LIMITS } from "../env/index.ts";
-import { type PeerId, UniqueId } from "../identity/index.ts";
+import { type PeerId, PROOF_BYTES, UniqueId } from "../identity/index.ts";
 import {
   ByteReader,
   ByteWriter,
@@ -104,6 +104,11 @@ export interface Question {
   readonly topic: number;
   /** For `TOPIC.events`: the number of the first event that is wanted. For `TOPIC.history`: the time of the last known point. Otherwise 0. */
   readonly since: number;
+  /**
+   * Only for `TOPIC.report`, `TOPIC.events` and `TOPIC.history`: asks for the hidden groups that the client could observe, with a proof of each group
+   * secret that it has. Since 0.10.0.
+   */
+  readonly groupProofs?: readonly Uint8Array[] | undefined;
   /** Only for `TOPIC.content` and `TOPIC.jobs`. */
   readonly read?: ReadRequest | undefined;
   /** Only for `TOPIC.recovery`. */
@@ -112,6 +117,7 @@ export interface Question {
   readonly backup?: BackupRequest | undefined;
 }
 
+const TOPICS_WITH_GROUP_PROOFS: readonly number[] = [TOPIC.report, TOPIC.events, TOPIC.history];
 const BACKUP_STEPS = ["describe", "start", "next", "cancel", "complete", "outbox", "revision"] as const;
 const OUTBOX_ACTIONS = ["read", "pause", "resume"] as const;
 
@@ -179,8 +185,9 @@ export function decodeShown(payload: Uint8Array): ShownTickets {
   return { tickets, tags };
 }
 
-export function encodeQuestion({ id, topic, since, read, recovery, backup }: Question): Uint8Array {
+export function encodeQuestion({ id, topic, since, groupProofs, read, recovery, backup }: Question): Uint8Array {
   const writer = new ByteWriter(64).varint(id).u8(topic).varint(since);
+  if (groupProofs !== undefined) writer.varint(groupProofs.length).fixed(Buffer.concat(groupProofs));
   if (recovery !== undefined) writer.id(recovery.group).bytes(recovery.proof).u8(RECOVERY_STEPS.indexOf(recovery.step));
   if (backup !== undefined) writer.id(backup.group).bytes(backup.proof).u8(BACKUP_STEPS.indexOf(backup.step));
   if (backup?.outbox !== undefined) writer.u8(OUTBOX_ACTIONS.indexOf(backup.outbox.action)).text(backup.outbox.id);
@@ -200,6 +207,8 @@ export function encodeQuestion({ id, topic, since, read, recovery, backup }: Que
 export function decodeQuestion(payload: Uint8Array): Question {
   const reader = new ByteReader(payload);
   const question = { id: reader.varint(), topic: reader.u8(), since: reader.varint() };
+  if (TOPICS_WITH_GROUP_PROOFS.includes(question.topic) && reader.remaining > 0)
+    return { ...question, groupProofs: readGroupProofs(reader) };
   if (question.topic === TOPIC.content) return { ...question, read: readRequest(reader) };
   if (question.topic === TOPIC.recovery) return { ...question, recovery: readRecovery(reader) };
   if (question.topic === TOPIC.backup) return { ...question, backup: readBackup(reader) };
@@ -207,6 +216,11 @@ export function decodeQuestion(payload: Uint8Array): Question {
   const read = readRequest(reader);
   const page = { state: reader.text(LIMITS.nameBytesMax), offset: reader.varint(), limit: reader.varint() };
   return { ...question, read: { ...read, page } };
+}
+
+function readGroupProofs(reader: ByteReader): readonly Uint8Array[] {
+  const length = reader.count(LIMITS.inspectorGroupSecretsMax, PROOF_BYTES);
+  return Array.from({ length }, () => Uint8Array.from(reader.fixed(PROOF_BYTES)));
 }
 
 function readRecovery(reader: ByteReader): RecoveryRequest {
@@ -273,6 +287,11 @@ export function parseBackupAnswer(pieces: readonly Uint8Array[]): BackupAnswer {
   const whole = Buffer.concat(pieces);
   const end = whole.indexOf(LINE_END) + 1;
   return { document: parseAnswer([whole.subarray(0, end)]), bytes: whole.subarray(end) };
+}
+
+/** The key material for `Question.groupProofs`. It names no group, because the client does not know which secret belongs to which. */
+export function exportedForAnyGroup(link: Pick<Link, "exportKey">): Uint8Array {
+  return link.exportKey("mosaik inspect any group", new Uint8Array(0), 32);
 }
 
 /** The key material that a visitor's proof of a group's secret is made from. */

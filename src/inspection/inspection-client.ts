@@ -18,6 +18,7 @@ import {
   encodeQuestion,
   encodeShown,
   exportedFor,
+  exportedForAnyGroup,
   INSPECTION_FRAME,
   INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
@@ -247,6 +248,18 @@ export class InspectionLink {
    */
   ask(topic: number, since = 0, read?: ReadRequest, onPiece = (): void => {}): Promise<unknown> {
     return this.#sendQuestion({ topic, since, read }, onPiece);
+  }
+
+  /**
+   * Like `ask`, for the report, the events or the history.
+   *
+   * @param groupSecrets - they are proved, and not sent. Unless this is undefined, the answer includes the hidden groups that this client could observe
+   */
+  askAboutGroups(topic: number, since: number, groupSecrets: readonly Secret[] | undefined): Promise<unknown> {
+    const groupProofs = this.isOpen
+      ? groupSecrets?.map((secret) => secret.prove(this.#selfId, exportedForAnyGroup(this.#link)))
+      : undefined;
+    return this.#sendQuestion({ topic, since, groupProofs });
   }
 
   #sendQuestion(question: Omit<Question, "id">, onPiece = (): void => {}): Promise<unknown> {

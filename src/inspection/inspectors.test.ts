@@ -95,6 +95,7 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
             scope,
             ...gate,
             documentFor: tell,
+            awaitVerdicts: async () => {},
             read,
             recover: async () => [],
             onBug,
@@ -146,7 +147,7 @@ const sleep = (env: Env, ms: number): Promise<void> => new Promise((resolve) => 
 
 check("a visitor gets whole documents, however long, one after the other", async ({ node, inspector }) => {
   const long = "ä".repeat(200_000);
-  const address = await node((topic, since) => (topic === 1 ? { long } : { topic, since }));
+  const address = await node(({ topic, since }) => (topic === 1 ? { long } : { topic, since }));
   const visit = await inspector().visit(undefined, [address], never());
   deepEqual(await visit.ask(1), { long });
   deepEqual(await visit.ask(4, 70_000), { topic: 4, since: 70_000 });
@@ -154,7 +155,7 @@ check("a visitor gets whole documents, however long, one after the other", async
 
 check("an unanswerable question is rejected, and the node keeps running", async ({ node, inspector, bugs }) => {
   const bug = new Error("a bug");
-  const address = await node((topic) => {
+  const address = await node(({ topic }) => {
     if (topic === 3) throw bug;
     if (topic === 2) return { text: "x".repeat(LIMITS.inspectionAnswerBytesMax) };
     return topic === 1 ? {} : undefined;

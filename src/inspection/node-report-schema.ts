@@ -95,7 +95,7 @@ const databaseReport = object({
   copy: optional(object({ bytes: number, totalBytes: number })),
 });
 
-/** One member's view of a group. A group with its own secret or `require` reports only the fields up to `votersConnected`. */
+/** One member's view of a group. A client that could not observe the group gets only the fields up to `votersConnected`. */
 export type GroupReport = ReturnType<typeof groupReport>;
 const groupReport = object({
   id: text,

@@ -71,6 +71,7 @@ async function survey(
         recover: async () => [],
         read: async () => [],
         documentFor: () => reportOf(name),
+        awaitVerdicts: async () => {},
       }).offer(endpoint);
       await endpoint.listen();
       if (isSilent) wire.silence(announcedBy(name));

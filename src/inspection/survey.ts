@@ -1,5 +1,5 @@
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
-import type { PeerId } from "../identity/index.ts";
+import type { PeerId, Secret } from "../identity/index.ts";
 import { parsePeerAddress } from "../transport/index.ts";
 import { type ReportedEvent, readEvents } from "./event-schema.ts";
 import { TOPIC } from "./frames.ts";
@@ -51,6 +51,8 @@ export interface SurveyRoundOptions {
   readonly hasEvents?: boolean;
   /** Ask for the history of groups, from the time on that this returns for the id of a node, by the node's own clock. */
   readonly historySince?: (node: string) => number;
+  /** Ask for the hidden groups that the client could observe, with its tickets and these group secrets. Default: they stay hidden. */
+  readonly groupSecrets?: readonly Secret[];
   /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `graceMs`. */
   readonly isEnough?: (report: ReceivedReport) => boolean;
   /** With `isPatient`: replaces `timeoutMs`, for a caller that has used some of it. */
@@ -385,14 +387,15 @@ class Round {
   async #fetchReport(visit: InspectionLink, signal: AbortSignal): Promise<void> {
     const endListening = whenAborted(signal, () => visit.destroy());
     try {
-      const answer = readReport(await visit.ask(TOPIC.report));
+      const { hasEvents, historySince, groupSecrets } = this.#wanted;
+      const ask = (topic: number, since = 0): Promise<unknown> => visit.askAboutGroups(topic, since, groupSecrets);
+      const answer = readReport(await ask(TOPIC.report));
       const report = { ...answer, acceptsFirstSecret: this.#options.inspector.acceptsFirstSecret(visit.id) };
       // A node may only report under its own id.
       const receivedMs = this.#options.env.clock.wallMs();
-      const { hasEvents, historySince } = this.#wanted;
-      const events = hasEvents ? readEvents(await visit.ask(TOPIC.events)) : [];
+      const events = hasEvents ? readEvents(await ask(TOPIC.events)) : [];
       const since = historySince?.(visit.id);
-      const history = since === undefined ? [] : readHistory(await visit.ask(TOPIC.history, since));
+      const history = since === undefined ? [] : readHistory(await ask(TOPIC.history, since));
       this.reports.set(visit.id, { ...report, id: visit.id, relay: visit.relay, receivedMs, events, history });
       for (const { id, name, addresses, hasRelayLink } of report.peers) {
         this.#enqueueNode({ id, name, addresses });

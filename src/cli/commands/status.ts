@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus, Survey } from "../../inspection/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure } from "../cli-failure.ts";
+import { readGroupSecrets } from "../group-secrets.ts";
 import { type CommandSurvey, inspectNetwork } from "../inspect-network.ts";
 import { statusText } from "./status-text.ts";
 
@@ -44,9 +45,10 @@ async function check(
 ): Promise<number> {
   const { clusterStatusOf } = await import("../../inspection/index.ts");
   const only = group === undefined ? undefined : { id: groupId(group), name: group };
+  const groupSecrets = await readGroupSecrets({ settings, output });
   for (let checks = 1; ; checks++) {
     const leftMs = checks > 1 && !values.watch ? surveyor.leftMs : undefined;
-    const survey = await surveyor.poll({ hasEvents: group !== undefined, leftMs });
+    const survey = await surveyor.poll({ hasEvents: group !== undefined, groupSecrets, leftMs });
     const mayRepeat = checks < ELECTION.polls && leftMs !== 0;
     const clusterStatus = withAdvice(clusterStatusOf(survey, only), survey, adviceIfRefused);
     const text = statusText(settings.requireNetwork(), clusterStatus, survey.atMs);

@@ -1,4 +1,5 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
+import { readGroupSecrets } from "../group-secrets.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { countOf } from "../settings.ts";
 
@@ -30,8 +31,9 @@ the URL can view it until you stop this command.`,
       import("../ui/read-page-file.ts"),
       import("../ui/network-poller.ts"),
     ]);
+    const groupSecrets = await readGroupSecrets({ settings, output });
     const survey = await inspectNetwork({ settings, output }, GRACE_MS);
-    const watched = new NetworkPoller({ network, statusOptions }, survey, signals.asked);
+    const watched = new NetworkPoller({ network, statusOptions }, { ...survey, groupSecrets }, signals.asked);
     let server: Awaited<ReturnType<typeof PageServer.listen>> | undefined;
     try {
       server = await PageServer.listen(readPage(), port);

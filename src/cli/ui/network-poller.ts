@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ClusterStatus, clusterStatusOf } from "../../inspection/index.ts";
+import { type ClusterStatus, clusterStatusOf, type SurveyRoundOptions } from "../../inspection/index.ts";
 import { ELECTION, withAdvice } from "../commands/status.ts";
 import type { CommandSurvey } from "../inspect-network.ts";
 import type { DashboardData } from "./dashboard-data.ts";
@@ -9,10 +9,12 @@ import { type PageHistory, pageHistoryOf } from "./history-chart-data.ts";
 /** Nodes send their whole event log, so events and history are requested only once in this many surveys. */
 const POLLS_PER_HISTORY = 10;
 
+type Inspector = CommandSurvey & Pick<SurveyRoundOptions, "groupSecrets">;
+
 /** Polls a network for the dashboard. */
 export class NetworkPoller {
   readonly #about: Pick<DashboardData, "network" | "statusOptions">;
-  readonly #inspector: CommandSurvey;
+  readonly #inspector: Inspector;
   readonly #signal: AbortSignal;
   #checks = 0;
   #events: ClusterStatus["events"] = [];
@@ -20,7 +22,7 @@ export class NetworkPoller {
   #history: PageHistory | undefined;
 
   /** @param signal - aborts a survey that is waiting for an election */
-  constructor(about: Pick<DashboardData, "network" | "statusOptions">, inspector: CommandSurvey, signal: AbortSignal) {
+  constructor(about: Pick<DashboardData, "network" | "statusOptions">, inspector: Inspector, signal: AbortSignal) {
     this.#about = about;
     this.#inspector = inspector;
     this.#signal = signal;
@@ -32,8 +34,8 @@ export class NetworkPoller {
     const remembered = this.#remembered;
     const options = hasPast ? { hasEvents: true, historySince: (node: string) => remembered.sinceMs(node) } : {};
     for (let tries = 1; ; tries++) {
-      const { surveyor } = this.#inspector;
-      const survey = await surveyor.poll({ ...options, leftMs: tries > 1 ? surveyor.leftMs : undefined });
+      const { surveyor, groupSecrets = [] } = this.#inspector;
+      const survey = await surveyor.poll({ ...options, groupSecrets, leftMs: tries > 1 ? surveyor.leftMs : undefined });
       const clusterStatus = withAdvice(clusterStatusOf(survey), survey, this.#inspector.adviceIfRefused);
       if (clusterStatus.events.length > 0) this.#events = clusterStatus.events;
       // Without an answer, the page keeps what it had.

@@ -15,6 +15,7 @@ import type {
   ReportedProblem,
 } from "../node-report-schema.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
+import { type GroupAccess, isShown } from "./group-access.ts";
 import type { RecentServiceCounts } from "./recent-service-counts.ts";
 import type { RecentStreamCounts, ReportedStreams } from "./recent-stream-counts.ts";
 
@@ -59,14 +60,15 @@ export interface ReportedNode {
 }
 
 /** The report of this node for visitors: its own state, and the groups and peers that it sees. */
-export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
+export function reportOf(node: ReportedNode, inspector: PeerId, access: GroupAccess): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
   const { id, name, addresses, isRelay, tags } = directory.self;
   const reported = problems.keyed.map((problem) => {
     // The group may have gained its rule or secret after the problem started.
-    const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
+    const hidden = members.find(({ name, isHidden }) => isHidden && name === problem.group);
+    const isSecret = hidden === undefined ? problem.isSecret : !isShown(hidden, access);
     return reportProblem({ ...problem, isSecret }, directory.self.network);
   });
   const advisories = reported.filter(({ code }) => problemKind(code).severity === "advisory");
@@ -85,7 +87,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId): NodeReport {
     diskFreeBytes: node.disk?.freeBytes,
     problems: reported.filter((problem) => !advisories.includes(problem)),
     advisories: advisories.length === 0 ? undefined : advisories,
-    groups: members.map((joined) => reportGroup(joined, node)),
+    groups: members.map((joined) => reportGroup(joined, node, access)),
     peers: reportPeers(node),
     admission: reportAdmission(node.admission),
     rotation: node.secretHistory.report(inspector),
@@ -107,12 +109,13 @@ function reportProblem(
 }
 
 /** A group as visitors may see it. */
-export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: ReportedNode): GroupReport {
+export function reportGroup(joined: JoinedMember, node: ReportedNode, access: GroupAccess): GroupReport {
+  const { id, name, member } = joined;
   const { history } = node;
   const { health, raftNode } = member;
   const { voterCount: voters, votersConnected } = health;
   const common = { id, state: member.state, voters, isPair: health.isPair || undefined, votersConnected };
-  if (isHidden) return common;
+  if (!isShown(joined, access)) return common;
   return {
     ...common,
     name,

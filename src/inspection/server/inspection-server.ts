@@ -16,6 +16,7 @@ import {
   REFUSAL,
   type ReadRequest,
   type RecoveryRequest,
+  TOPIC,
 } from "../frames.ts";
 import type { BackupSession } from "./answer-backup.ts";
 import { type InspectorLink, ReadRefusal } from "./answer-collection-read.ts";
@@ -23,7 +24,9 @@ import { credentialsOf, InspectorGate, type InspectorGateOptions, NOT_LOCAL } fr
 
 export interface InspectionServerOptions extends InspectorGateOptions {
   /** The document on a topic, as plain JSON. Undefined for an unknown topic. */
-  readonly documentFor: (topic: number, since: number, inspector: PeerId) => object | undefined;
+  readonly documentFor: (question: Question, inspector: InspectorLink) => object | undefined;
+  /** Gives the rules of hidden groups a moment to evaluate a client's tickets. */
+  readonly awaitVerdicts: (inspector: InspectorLink) => Promise<void>;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
   readonly read: (inspector: InspectorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
   /** Plans or runs a recovery. @throws as `read` */
@@ -206,7 +209,8 @@ class InspectorSession {
     });
   }
 
-  #onQuestion({ id, topic, since, read, recovery, backup }: Question): void {
+  #onQuestion(question: Question): void {
+    const { id, topic, groupProofs, read, recovery, backup } = question;
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
     this.#restartIdleTimer();
@@ -222,10 +226,26 @@ class InspectorSession {
       this.#idle?.cancel();
       return this.#streamAnswer(id, (signal) => this.#options.recover(inspector, recovery, signal));
     }
+    // The questions that follow a report find the verdicts ready.
+    if (topic === TOPIC.report && groupProofs !== undefined) this.#answerAfterVerdicts(question, inspector);
+    else this.#answerQuestion(question, inspector);
+  }
+
+  #answerAfterVerdicts(question: Question, inspector: InspectorLink): void {
+    const reading = new AbortController();
+    this.#reading = reading;
+    this.#options.scope.spawn(async () => {
+      await this.#options.awaitVerdicts(inspector);
+      this.#reading = undefined;
+      if (!reading.signal.aborted && this.#entry.gate.lets(this.#link)) this.#answerQuestion(question, inspector);
+    });
+  }
+
+  #answerQuestion(question: Question, inspector: InspectorLink): void {
     this.#link.pause();
     const { clock } = this.#options;
     const sinceUs = clock.monotonicUs();
-    this.#answerQuestion(id, topic, since);
+    this.#sendDocument(question, inspector);
     this.#throttle(clock.monotonicUs() - sinceUs);
   }
 
@@ -288,8 +308,9 @@ class InspectorSession {
     await orAborted(drained, signal);
   }
 
-  #answerQuestion(id: number, topic: number, since: number): void {
-    const text = this.#documentFor(topic, since);
+  #sendDocument(question: Question, inspector: InspectorLink): void {
+    const { id, topic } = question;
+    const text = this.#documentFor(question, inspector);
     if (text === undefined) return this.#rejectQuestion(id, REFUSAL.noAnswer, `cannot answer topic ${topic}`);
     if (text.length > LIMITS.inspectionAnswerBytesMax) {
       return this.#rejectQuestion(id, REFUSAL.tooLarge, `the response is too large (${text.length} bytes)`);
@@ -314,9 +335,9 @@ class InspectorSession {
     this.#pause?.cancel();
   }
 
-  #documentFor(topic: number, since: number): Uint8Array | undefined {
+  #documentFor(question: Question, inspector: InspectorLink): Uint8Array | undefined {
     try {
-      const document = this.#options.documentFor(topic, since, this.#link.remoteId);
+      const document = this.#options.documentFor(question, inspector);
       return document === undefined ? undefined : Buffer.from(JSON.stringify(document));
     } catch (cause) {
       this.#options.onBug(cause);

@@ -1,16 +1,17 @@
 import type { NetworkGate } from "../../discovery/index.ts";
 import { type EventLog, LIMITS, type LoggedEvent, type Logger, type Scope } from "../../env/index.ts";
 import type { JoinedMember } from "../../groups/index.ts";
-import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
+import { idOfName, UniqueId } from "../../identity/index.ts";
 import type { CountingEndpoint } from "../../transport/index.ts";
-import { TOPIC } from "../frames.ts";
+import { type Question, TOPIC } from "../frames.ts";
 import { flatPoints, type ReportedHistory } from "../history-codec.ts";
 import { HistoryRecorder } from "../history-recorder.ts";
 import { SecretHistory } from "./access-report.ts";
 import { type BackedUpNode, BackupSession } from "./answer-backup.ts";
-import { type ReadableNode, readFor } from "./answer-collection-read.ts";
+import { type InspectorLink, type ReadableNode, readFor } from "./answer-collection-read.ts";
 import { type RecoverableNode, recoverFor } from "./answer-recovery.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
+import { accessOf, awaitVerdicts, type GroupAccess, isShown, NO_ACCESS } from "./group-access.ts";
 import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
 import { RecentServiceCounts } from "./recent-service-counts.ts";
 import { RecentStreamCounts } from "./recent-stream-counts.ts";
@@ -50,8 +51,8 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     secretHistory.record();
   });
   const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
-  const report = (topic: number, since: number, inspector: PeerId): object | undefined =>
-    answerOn(topic, since, inspector, {
+  const report = (question: Question, inspector: InspectorLink): object | undefined =>
+    answerOn(question, inspector, {
       ...node,
       history,
       streamHistory,
@@ -69,6 +70,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     needsProof,
     onBug,
     documentFor: report,
+    awaitVerdicts: (inspector) => awaitVerdicts(groups.members, inspector),
     read,
     recover: (link, request, signal) => recoverFor(link, request, node, signal),
     openBackups: () => new BackupSession(node),
@@ -76,39 +78,46 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
   }).offer(endpoint);
 }
 
-function answerOn(topic: number, since: number, inspector: PeerId, node: Answering): object | undefined {
+function answerOn(
+  { topic, since, groupProofs }: Question,
+  inspector: InspectorLink,
+  node: Answering,
+): object | undefined {
+  const access = groupProofs === undefined ? NO_ACCESS : accessOf(node.groups.members, inspector, groupProofs);
   switch (topic) {
     case TOPIC.report:
-      return reportOf(node, inspector);
+      return reportOf(node, inspector.link.remoteId, access);
     case TOPIC.inspect:
       return inspectionOf(node);
     case TOPIC.metrics:
       return { version: 1, text: metricsOf(node) };
     case TOPIC.events:
-      return { version: 1, events: eventsOf(node, since) };
+      return { version: 1, events: eventsOf(node, since, access) };
     case TOPIC.history:
-      return { version: 1, groups: historyOf(node, since) };
+      return { version: 1, groups: historyOf(node, since, access) };
     default:
       return undefined;
   }
 }
 
-/** The node's internal state. For a group with its own secret or `require`, clients see no more than in the report. */
+/** The node's internal state. For a group with its own secret or `require`, clients see no more than in a report without access to it. */
 function inspectionOf(node: Answering): object {
   const inner = node.inspect();
-  const hidden = new Map<unknown, object>(hiddenGroups(node).map((joined) => [joined.id, reportGroup(joined, node)]));
+  const hidden = new Map<unknown, object>(
+    hiddenGroups(node).map((joined) => [joined.id, reportGroup(joined, node, NO_ACCESS)]),
+  );
   return { ...inner, groups: inner.groups.map((group) => hidden.get(Reflect.get(group, "id")) ?? group) };
 }
 
 /** The node's metrics. A group with its own secret or `require` is labeled with its short id. So is one that has ended, which may have had them. */
 function metricsOf(node: Answering): string {
-  const shown = shownNames(node);
+  const shown = shownNames(node, NO_ACCESS);
   const { network } = node.directory.self;
   return node.metrics((group) => (shown.has(group) ? group : UniqueId.short(idOfName(network, group))));
 }
 
-function eventsOf(node: Answering, since: number): readonly object[] {
-  const shown = shownNames(node);
+function eventsOf(node: Answering, since: number, access: GroupAccess): readonly object[] {
+  const shown = shownNames(node, access);
   const { network } = node.directory.self;
   return node.events.since(since).map((event: LoggedEvent) => {
     if (event.group === undefined) return event;
@@ -120,15 +129,15 @@ function eventsOf(node: Answering, since: number): readonly object[] {
   });
 }
 
-/** The last 15 minutes of each group, except groups with their own secret or `require`. */
-function historyOf({ groups, history }: Answering, since: number): readonly ReportedHistory[] {
+/** The last 15 minutes of each group that the client may see. */
+function historyOf({ groups, history }: Answering, since: number, access: GroupAccess): readonly ReportedHistory[] {
   return groups.members
-    .filter(({ isHidden }) => !isHidden)
+    .filter((joined) => isShown(joined, access))
     .map(({ id }) => ({ id, points: flatPoints(history.of(id).filter(({ atMs }) => atMs > since)) }));
 }
 
-function shownNames({ groups }: Answering): ReadonlySet<string> {
-  return new Set(groups.members.filter(({ isHidden }) => !isHidden).map(({ name }) => name));
+function shownNames({ groups }: Answering, access: GroupAccess): ReadonlySet<string> {
+  return new Set(groups.members.filter((joined) => isShown(joined, access)).map(({ name }) => name));
 }
 
 function hiddenGroups({ groups }: Answering): readonly JoinedMember[] {

@@ -1,6 +1,9 @@
 // `mosaik status` on real processes, and the faults that an operator meets.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { Network } from "../../../src/index.ts";
@@ -156,6 +159,33 @@ describe("a node with `inspection: false`", () => {
       match(stdout, /1 of 2 nodes answered\n\n· shy at 127\.0\.0\.1:\d+ cannot be queried/);
     } finally {
       await Promise.all([shy.close(), open.close()]);
+    }
+  });
+});
+
+describe("groups that have a secret", () => {
+  it("are shown with their secrets, and stay hidden with a warning if the file cannot be read", async () => {
+    const network = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0", logger: false, expect: 1 });
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-status-"));
+    const secretOf = (group: string): string => `the secret of the group ${group}`;
+    const look = async (variables: Readonly<Record<string, string>>) => {
+      const at = network.status().addresses.join();
+      const { exitCode, stdout, stderr } = await status([], { MOSAIK_BOOTSTRAP: at, ...variables });
+      return { exitCode, names: stdout.match(/^(billing|carts)\b/gm), stderr };
+    };
+    try {
+      for (const name of ["billing", "carts"]) network.collections.join(name, { secret: secretOf(name) });
+      await network.when.ready();
+      const file = join(folder, "secrets");
+      const unread = await look({ MOSAIK_GROUP_SECRETS_FILE: file });
+      deepEqual([unread.exitCode, unread.names], [0, null]);
+      match(unread.stderr, /^mosaik: groups that have a secret stay hidden, .*MOSAIK_GROUP_SECRETS_FILE/);
+      writeFileSync(file, `${secretOf("billing")}\n${secretOf("carts")}\n`);
+      deepEqual((await look({ MOSAIK_GROUP_SECRETS_FILE: file })).names, ["billing", "carts"]);
+      deepEqual(await look({ MOSAIK_GROUP_SECRET: secretOf("carts") }), { exitCode: 0, names: ["carts"], stderr: "" });
+    } finally {
+      await network.close();
+      rmSync(folder, { recursive: true });
     }
   });
 });

@@ -158,7 +158,9 @@ describe("mosaik ui", () => {
     buildPage();
     const secret = "a secret of this test only";
     const network = await Network.create("shop", { secret, listen: "127.0.0.1:0", logger: false, nodeName: "ada" });
-    const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: secret };
+    const groupSecret = "the secret of the group billing";
+    await network.collections.join("billing", { expect: 1, secret: groupSecret }).when.online();
+    const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: secret, MOSAIK_GROUP_SECRET: groupSecret };
     const at = network.status().addresses.join();
     const child = startMosaik(["ui", "--json", "--at", at], { env });
     try {
@@ -166,8 +168,9 @@ describe("mosaik ui", () => {
       const { version, url } = JSON.parse(line);
       equal(version, 1);
       match(await textOf(await ask(url, "/")), /^<!doctype html>/);
-      for await (const { verdict, nodes, statusOptions } of statusesOf(url)) {
+      for await (const { verdict, nodes, groups, statusOptions } of statusesOf(url)) {
         deepEqual([verdict, nodes.map(({ name }) => name)], ["well", ["ada"]]);
+        deepEqual([groups[0]?.name, groups[0]?.leader], ["billing", "ada"]);
         equal(statusOptions, ` --at ${at}`);
         break;
       }

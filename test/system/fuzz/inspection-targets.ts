@@ -22,6 +22,14 @@ export const inspectionTargets: readonly FuzzTarget[] = [
     decode: decodeQuestion,
   },
   {
+    name: "inspection-group-proofs",
+    make: (chance) => {
+      const groupProofs = chance.list(3, () => chance.bytes(32));
+      return encodeQuestion({ id: chance.number(), topic: TOPIC.report, since: 0, groupProofs });
+    },
+    decode: decodeQuestion,
+  },
+  {
     name: "inspection-tickets",
     make: (chance) => {
       const ticket = () => ({ class: id(chance) as UniqueId, data: chance.bytes(chance.size(200)) });
