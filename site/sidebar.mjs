@@ -23,6 +23,7 @@ const MANUAL = {
     "guides/state",
     "guides/changing",
     "guides/own-store",
+    "guides/sharding",
   ],
   "Jobs and messages": ["guides/jobs", "guides/topics", "guides/streams", "guides/services"],
   "Clients and frameworks": [

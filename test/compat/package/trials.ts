@@ -12,6 +12,7 @@ import { PROJECTS } from "./projects.ts";
 import { README } from "./readme.ts";
 import { RELEASED } from "./released.ts";
 import { RUNTIMES } from "./runtimes.ts";
+import { SHARDS } from "./shards.ts";
 import { STORE_RECIPES } from "./store-recipes.ts";
 import type { Trial } from "./trial.ts";
 import { VITE } from "./vite.ts";
@@ -23,6 +24,7 @@ export const TRIALS: readonly Trial[] = [
   NEWEST,
   APPLICATION,
   EXCHANGE,
+  SHARDS,
   FRAMEWORKS,
   NESTJS,
   BUNDLERS,
