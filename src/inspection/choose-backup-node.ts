@@ -44,7 +44,7 @@ export async function chooseBackupNode(
   );
   const nameOf = nodeNames(survey);
   const reasons: string[] = [];
-  for (const { id } of rankNodes(reports, wanted)) {
+  for (const { id } of rankNodes(surveyor, reports, wanted)) {
     const link = surveyor.visitOf(id);
     const backup = link && new RemoteBackup(link, options);
     try {
@@ -86,17 +86,25 @@ function groupsOf(reports: readonly ReceivedReport[]): ReadonlyMap<UniqueId, str
   return new Map(groups.map(({ id, name }) => [id as UniqueId, name ?? UniqueId.short(id as UniqueId)]));
 }
 
-/** Lists the nodes that have all these groups. Those with current data come first, and then voters and nodes with a disk, which stay longest. */
-function rankNodes(reports: readonly ReceivedReport[], wanted: readonly string[]): readonly ReceivedReport[] {
+/**
+ * Lists the nodes that have all these groups. Those with current data come first, and then voters and nodes with a disk, which stay longest. Among
+ * equals, the addressed node wins, because the operator expects its unjoined stores in the warning.
+ */
+function rankNodes(
+  surveyor: Surveyor,
+  reports: readonly ReceivedReport[],
+  wanted: readonly string[],
+): readonly ReceivedReport[] {
   return reports
     .flatMap((report) => {
       const groups = report.groups.filter(({ id }) => wanted.includes(id));
       const online = groups.filter(({ state }) => state === "online").length;
       const votes = groups.filter(({ voterIds }) => voterIds?.includes(report.id)).length;
       const disks = Number(report.diskFreeBytes !== undefined);
-      return groups.length === wanted.length ? [{ report, online, votes, disks }] : [];
+      const addressed = Number(surveyor.isAddressed(report.id));
+      return groups.length === wanted.length ? [{ report, online, votes, disks, addressed }] : [];
     })
-    .sort((a, b) => b.online - a.online || b.votes - a.votes || b.disks - a.disks)
+    .sort((a, b) => b.online - a.online || b.votes - a.votes || b.disks - a.disks || b.addressed - a.addressed)
     .map(({ report }) => report);
 }
 

@@ -2,11 +2,11 @@ import { type GroupRegistry, isClosedByApplication, type JoinedMember } from "..
 import type { UniqueId } from "../identity/index.ts";
 import {
   backUp,
-  backupGroupOf,
   checkBackupClient,
   completeBackup,
   controlOutbox,
   type DeliveryMarks,
+  listForBackup,
   type OutboxRequest,
   readRevision,
 } from "./backup.ts";
@@ -39,7 +39,7 @@ export async function* performTask(
 ): AsyncGenerator<Uint8Array, object, void> {
   const { task, group, node: voter, isForced = false, timeoutMs = 0, body = "" } = request;
   if (task === "find-for-restore") return findForRestore(node, group);
-  if (task === "list-groups") return { network: node.networkName, groups: node.groups.members.map(backupGroupOf) };
+  if (task === "list-groups") return listForBackup(node);
   if (task === "plan-leave") return planLeave(node);
   if (task === "leave") return leave(node, { timeoutMs, signal });
   const joined = findGroup(node, group);

@@ -49,7 +49,11 @@ export async function withNetworkSource<T>(
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);
     return await work({
       host: node.name,
-      list: async () => ({ network: settings.requireNetwork(), groups: backup.groups }),
+      list: async () => ({
+        network: settings.requireNetwork(),
+        groups: backup.groups,
+        unjoinedStores: backup.unjoinedStores,
+      }),
       controlOutbox: (name, request) => backup.controlOutbox(name, request),
       read: (name) => backup.read(name),
       readRevision: (name, intervalMs) => backup.readRevision(name, intervalMs),

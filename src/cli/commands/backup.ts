@@ -6,6 +6,7 @@ import { quoted } from "../backup/manifest.ts";
 import { withNetworkSource } from "../backup/network-source.ts";
 import { reportComplete, reportStored, warnOfMissingWrites } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
+import { UnjoinedWarning } from "../backup/unjoined-warning.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
@@ -62,12 +63,13 @@ each outbox consistent with the queues it feeds. With --every, --keep-days or
     if (!all) return withSource(planOne(call));
     const path = destinationOf(call);
     const { checkDestination } = await import("../destination/check-destination.ts");
+    const unjoined = new UnjoinedWarning(excepted.names, call.output);
     let isChecked = false;
     // The check may need the bucket, so it is part of a round, which `--every` retries.
     const withCheck: typeof withSource = async (work) => {
       if (!isChecked) await checkDestination(call, path);
       isChecked = true;
-      return withSource(work);
+      return withSource((source) => work(unjoined.watch(source)));
     };
     if ((every ?? keepDays) === undefined && !isUrl(path)) return withCheck(planAll(call, keep, except));
     if (keep !== undefined)

@@ -1,5 +1,5 @@
-import { type Logger, MosaikError } from "../../env/index.ts";
-import { isClosedByApplication, type JoinedMember } from "../../groups/index.ts";
+import { LIMITS, type Logger, MosaikError } from "../../env/index.ts";
+import { type GroupRegistry, isClosedByApplication, type JoinedMember } from "../../groups/index.ts";
 import { type BackupRequest, encodeBackupAnswer, REFUSAL } from "../frames.ts";
 import {
   checkRole,
@@ -11,6 +11,7 @@ import {
 import { BackupTransfer } from "./backup-transfer.ts";
 
 export interface BackedUpNode extends Omit<ReadableNode, "read"> {
+  readonly groups: Pick<GroupRegistry, "members" | "unjoinedStores">;
   readonly logger: Logger;
   /** The steps that the operator socket has too. Their results are plain JSON. */
   readonly backups: {
@@ -37,6 +38,7 @@ export class BackupSession {
   /** The members whose backup this client has fetched to its end, or whose revision it can compare with that of a stored one. */
   readonly #fetched = new WeakSet<object>();
   #transfer: BackupTransfer | undefined;
+  #isNodeDescribed = false;
 
   constructor(node: BackedUpNode) {
     this.#node = node;
@@ -92,7 +94,7 @@ export class BackupSession {
       if (revision !== undefined) this.#fetched.add(joined.member);
       return { revision };
     }
-    if (step === "describe") return { ...backups.describe(joined), hasRevision: true };
+    if (step === "describe") return { ...backups.describe(joined), hasRevision: true, ...this.#describeNodeOnce() };
     this.end();
     if (step === "start") {
       backups.checkClient(joined, knowsEmits);
@@ -103,6 +105,13 @@ export class BackupSession {
       backups.complete(joined, hasConflict);
     }
     return {};
+  }
+
+  /** The list may be long, and a client asks for the description of each group. */
+  #describeNodeOnce(): object {
+    const ids = this.#isNodeDescribed ? [] : this.#node.groups.unjoinedStores.ids;
+    this.#isNodeDescribed = true;
+    return ids.length === 0 ? {} : { unjoinedStores: ids.slice(0, LIMITS.entryUnjoinedStoresMax) };
   }
 
   async #readChunk({ member }: JoinedMember): Promise<Iterable<Uint8Array>> {

@@ -1,5 +1,5 @@
 // `backup --all` while the application closes groups, over the socket and over the network.
-import { deepEqual, match, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,11 +12,12 @@ import { openDestination } from "../../../src/cli/destination/open-destination.t
 import { Output } from "../../../src/cli/output.ts";
 import { SeriesWriter } from "../../../src/cli/series/series-writer.ts";
 import { Settings } from "../../../src/cli/settings.ts";
+import { UniqueId } from "../../../src/identity/index.ts";
 import { defineMachine, Network } from "../../../src/index.ts";
 import { RemoteBackup } from "../../../src/inspection/remote-backup.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
 import { freePort } from "../../support/children.ts";
-import { callOf } from "./series-kit.ts";
+import { callOf, run } from "./series-kit.ts";
 
 const Game = defineMachine("game", { state: () => ({ moves: 0 }), commands: { move: (game) => ++game.moves } });
 const home = mkdtempSync(join(tmpdir(), "mosaik-closed-"));
@@ -94,6 +95,40 @@ for (const route of ["data-dir", "at"] as const)
       const { chess, darts, go, backUp, folder } = await startArcade(t, route);
       await rejects(backUp({ "before chess": () => Promise.all([chess, darts, go].map((game) => game.close())) }));
       deepEqual([existsSync(closing.folder), existsSync(folder)], [false, false]);
+    });
+
+    it("mentions the stores that a node finds at startup immediately, unless `--except` names them", async (t) => {
+      const { network, node, chess, darts } = await startArcade(t, route);
+      await network.close();
+      const restarted = await Network.create("arcade", { dataDir: node["data-dir"], expect: 1, listen: node.at });
+      t.after(() => restarted.close());
+      await restarted.groups.join("go", { machine: Game }).when.online();
+      const backUp = async (...options: string[]): Promise<string> => {
+        const args = ["backup", "--all", newFolder(), "--network=arcade", `--${route}=${node[route]}`, ...options];
+        const { exitCode, text } = await run(args);
+        equal(exitCode, 0, text);
+        return /on disk that it has not joined \((.*)\)/.exec(text)?.[1]?.split(", ").sort().join() ?? "";
+      };
+      const ids = [chess, darts].map(({ id }) => UniqueId.short(id));
+      for (const options of [[], ["--keep=2"], ["--keep-days=1"]])
+        equal(await backUp(...options), ids.toSorted().join());
+      equal(await backUp("--except=chess"), ids[1]);
+      equal(await backUp("--except=chess", "--except=darts"), "");
+    });
+
+    it("mentions unjoined stores again in a later round only if there is a further one", async (t) => {
+      const { node, chess, darts, go } = await startArcade(t, route);
+      await chess.close();
+      const args = ["backup", "--all", newFolder(), "--network=arcade", `--${route}=${node[route]}`, "--every=1s"];
+      const steps = [() => go.execute("move"), () => darts.close(), () => go.execute("move")];
+      const taken: Promise<unknown>[] = [];
+      const { text } = await run(args, {}, (output) => {
+        const stored = output.match(/^stored /gm)?.length ?? 0;
+        for (const step of steps.slice(taken.length, stored)) taken.push(step());
+        return stored > steps.length;
+      });
+      await Promise.all(taken);
+      deepEqual(text.match(/\d groups? on disk/g), ["1 group on disk", "2 groups on disk"]);
     });
 
     it("counts a group that a series has left out as missing", async (t) => {
