@@ -130,20 +130,24 @@ scenario("a voter that was replaced while it was down says that it is catching u
 });
 
 for (const steps of [LONG_HISTORY, ["write", "write", "bob"]])
-  scenario(`a learner raises no alarm about ${steps.length - 2} replaced voters during an election`, async (nodes) => {
-    const service = await new Service(nodes).age(steps);
-    const last = await service.joinPartly();
-    nodes.slownessUs = 20_000;
-    const codes = new Set<string>();
-    nodes.kill("ada");
-    let wasLeaderless = false;
-    for (let checks = 0; checks < 400; checks++) {
-      wasLeaderless ||= last.leader === undefined;
-      for (const problem of problemsOf(nodes, "last")) codes.add(problem.replace(/:.*/, ""));
-      await nodes.sleep(10);
-    }
-    deepEqual([wasLeaderless, [...codes]], [true, ["waiting"]]);
-  });
+  scenario(
+    `a learner raises no alarm about ${steps.length - 2} replaced voters, even during an election`,
+    async (nodes) => {
+      const service = await new Service(nodes).age(steps);
+      const last = await service.joinPartly();
+      nodes.slownessUs = 20_000;
+      const codes = new Set<string>();
+      let wasLeaderless = false;
+      for (let checks = 0; checks < 400; checks++) {
+        // A member refreshes its problems once a second.
+        if (checks === 120) nodes.kill("ada");
+        wasLeaderless ||= last.leader === undefined;
+        for (const problem of problemsOf(nodes, "last")) codes.add(problem.replace(/:.*/, ""));
+        await nodes.sleep(10);
+      }
+      deepEqual([wasLeaderless, [...codes]], [true, ["waiting"]]);
+    },
+  );
 
 for (const silent of [false, true]) {
   scenario(
