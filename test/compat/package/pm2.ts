@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { io } from "socket.io-client";
 import { freePortRange } from "../../support/children.ts";
+import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { ROOT } from "../../support/root.ts";
 import { copyProject, installWithNpm } from "./project.ts";
 import { run } from "./run.ts";
@@ -148,6 +149,18 @@ async function reloadsAndKills(host: Host, isOnDisk: boolean): Promise<void> {
   console.log(`pm2, ${isOnDisk ? "on disk" : "in memory"}: ${load}`);
 }
 
+async function keepAlive(host: Host): Promise<void> {
+  await host.pm2("start", CONFIG);
+  await serving(host);
+  const url = `http://127.0.0.1:${host.port}`;
+  const socket = io(url, { transports: ["websocket"], forceNew: true, reconnection: false });
+  await once(socket as never, "connect");
+  await stopUnderLoad(`${url}/readyz`, () => host.pm2("reload", "web-app"));
+  equal(socket.connected, false);
+  await serving(host);
+  await checkBroadcast(host);
+}
+
 /** Requests may fail here, because the application does not finish them before it exits. */
 async function withoutSettings(host: Host): Promise<void> {
   const load = new WebLoad(host.port);
@@ -189,6 +202,11 @@ export const PM2: readonly Trial[] = [true, false].flatMap((isOnDisk): Trial[] =
       name: `pm2 reloads and kills, ${where}`,
       needsAllCores: true,
       run: (given) => onHost(given, isOnDisk, {}, (host) => reloadsAndKills(host, isOnDisk)),
+    },
+    {
+      name: `pm2 with keep-alive connections, ${where}`,
+      needsAllCores: true,
+      run: (given) => onHost(given, isOnDisk, {}, keepAlive),
     },
     {
       name: `pm2 without settings, ${where}`,
