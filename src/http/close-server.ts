@@ -8,6 +8,7 @@ const GRACE_MS = 500;
 
 /** Node's HTTP server sets these fields. An upgraded connection has no parser. */
 type Connection = Socket & { server?: unknown; parser?: unknown; _httpMessage?: ServerResponse | null };
+type ParserList = { all?(): { socket: Connection | null }[] };
 /** HTTP/2 servers lack these methods. */
 type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "closeIdleConnections">>;
 
@@ -95,17 +96,20 @@ function stopListening(server: AnyServer): Promise<unknown> {
 
 /**
  * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets and TLS handshakes, and the
- * process's handles lack the TLS sockets that carry the responses, so this combines both. On a runtime that has neither, only new
- * requests get `Connection: close`, and the server's own methods close the connections.
+ * process's handles lack the TLS sockets that carry the responses, so this combines both. Bun has a different list. On a runtime that has
+ * none of them, only new requests get `Connection: close`, and the server's own methods close the connections.
  */
 function connectionsOf(server: Server): Connection[] {
-  const list = Object.getOwnPropertySymbols(server).find(
-    ({ description }) => description === "http.server.connections",
-  );
-  const parsers: { socket: Connection | null }[] = (list && Reflect.get(server, list)?.all?.()) ?? [];
+  const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];
   const handles: Connection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
-  const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles]);
+  const ofBun = hiddenField<Set<Connection>>(server, "http.server.trackedConnections") ?? [];
+  const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles, ...ofBun]);
   return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
+}
+
+function hiddenField<T>(server: Server, name: string): T | undefined {
+  const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === name);
+  return key && Reflect.get(server, key);
 }
 
 function isIdle({ _httpMessage, parser, bytesRead }: Connection): boolean {
