@@ -10,7 +10,7 @@ type OrderRoute = { Params: { trader: string; id: string }; Body: Omit<Order, "i
 const network = await Network.fromEnv("exchange", { nodeName: "gateway" });
 const matchers = network.services.connect(PlaceOrder);
 const app = Fastify({ return503OnClosing: false });
-app.addHook("preClose", () => closeServer(app.server));
+app.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 })); // Fastify fails a hook after 10 s
 
 // The trader chooses the id, so a request that got no answer can be sent again, to any gateway.
 app.put<OrderRoute>("/orders/:trader/:id", async (request, reply) => {

@@ -50,7 +50,8 @@ export async function buildApp(network: Network, shop: Shop, options: AppOptions
 
   addRoutes(app, shop);
   addLiveUpdates(app, network);
-  app.addHook("preClose", () => closeServer(app.server)); // last, so that the event streams have ended
+  // This comes last, so that the event streams have ended. Fastify fails a hook after 10 s.
+  app.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 }));
   return app;
 }
 

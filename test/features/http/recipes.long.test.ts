@@ -1,5 +1,7 @@
 // The Fastify and Hono recipes, each as one of three nodes. `test/compat/package/frameworks.ts` runs all recipes as real processes.
 import { deepEqual, equal } from "node:assert/strict";
+import { once } from "node:events";
+import { get } from "node:http";
 import { it, type TestContext } from "node:test";
 import { transformSync } from "esbuild";
 import fastify, { type FastifyInstance } from "fastify";
@@ -45,7 +47,7 @@ async function checkServing(get: (path: string) => Promise<Response> | Response,
   while ((await statusOf("/readyz")) !== 200) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
-it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM", async (t) => {
+it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM, even if a WebSocket stays open", async (t) => {
   const listeners = new Map<string, () => Promise<void>>();
   t.mock.method(process, "once", (signal: string, listener: () => Promise<void>) => listeners.set(signal, listener));
   const { app, network, formGroup } = await start<{ app: FastifyInstance; network: Network }>(
@@ -55,6 +57,8 @@ it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM", a
   );
   t.after(() => app.close());
   await checkServing((path) => fetch(app.listeningOrigin + path), formGroup);
+  get(app.listeningOrigin, { headers: { connection: "upgrade", upgrade: "websocket" } }).on("error", () => {});
+  await once(app.server, "upgrade");
   await listeners.get("SIGTERM")?.();
   equal(network.status().closing, true);
 });
