@@ -13,6 +13,7 @@ const OPPOSITE = { input: "output", output: "input", names: "names" } as const;
 const HANDLES =
   /^(Network|Group|Database|AdaptedDatabase|CollectionGroup|Queue|Lease|SimNode|SimMember|Machine|CollectionDefinition|StreamDefinition)$/;
 const PRELUDE = `import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Server } from "node:net";
 import type { StandardSchemaV1 } from "@standard-schema/spec";\n`;
 
 const { TypeFlags, SymbolFlags } = ts;
