@@ -181,6 +181,7 @@ export class Crowd {
         listeners.add(listener);
         return () => listeners.delete(listener);
       },
+      withUnjoinedStore: () => [],
       advertiseGroup: (group) => change((groups) => [...groups, group]),
       withdrawGroup: (group) => change((groups) => groups.filter((other) => other !== group)),
       isBootstrapped: true,
