@@ -122,7 +122,8 @@ export class NetworkHealth {
   }
 
   #describe({ name, state }: GroupStatus): string {
-    const isOutdated = state !== "online" && internalsOf(this.#network).isOutdatedIn(name);
-    return `group ${name} ${isOutdated ? "rejects this node as too old" : WORDS[state]}`;
+    const internals = internalsOf(this.#network);
+    if (state !== "online" && internals.isOutdatedIn(name)) return `group ${name} rejects this node as too old`;
+    return `group ${name} ${internals.isCatchingUp(name) ? "is catching up" : WORDS[state]}`;
   }
 }

@@ -28,6 +28,8 @@ export interface NodeInternals {
   isOutdatedIn(group: string): boolean;
   /** Whether the member of this group has been ready, and is online or in a short election. */
   isInService(group: string): boolean;
+  /** Whether the member of this group is offline only because it lacks entries that its leader has. */
+  isCatchingUp(group: string): boolean;
   /** Whether the node would be ready if it had not joined these groups. */
   isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */

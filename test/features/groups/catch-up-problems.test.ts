@@ -1,6 +1,7 @@
 // What a member reports while it copies the log or a snapshot over a slow link. Its log then names voters that were replaced long ago.
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { silentLogger } from "../../../src/env/index.ts";
+import { NetworkHealth } from "../../../src/http/health.ts";
 import { hashBytes, Identity, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineMachine, type Group, type RoleOptions } from "../../../src/index.ts";
 import { clusterStatusOf, InspectionClient, Surveyor } from "../../../src/inspection/index.ts";
@@ -92,6 +93,7 @@ async function assertCatchesUp(nodes: Nodes, service: Service, name: string): Pr
   await rejects(member.when.online({ timeoutMs: 100 }), CATCHING_UP);
   for (const call of [member.query("count", { timeoutMs: 100 }), member.execute({ write: "" }, { timeoutMs: 100 })])
     await rejects(call, ({ message }: Error) => CATCHING_UP.test(message) && !message.includes("no leader"));
+  deepEqual(NetworkHealth.of(nodes.network(name)).obstacles(["notes"]), ["group notes is catching up"]);
   // Other reasons to wait are logged after ten seconds.
   for (let second = 0; second < 30; second++) {
     equal(member.state, "joining");
