@@ -71,10 +71,7 @@ test("the grace period of every shipped manifest is the same, and outlasts the s
 });
 
 test("pm2's `kill_timeout` outlasts the shutdown in the example, the manual and the warning", () => {
-  const [requestsMs = 0] = numbersIn(
-    read("examples/web-app/app.mjs"),
-    /"close", \{ signal: AbortSignal.timeout\(([\d_]+)/,
-  );
+  const [requestsMs = 0] = numbersIn(read("examples/web-app/app.mjs"), /closeServer\(server, \{ timeoutMs: ([\d_]+)/);
   const [exampleMs = 0] = numbersIn(read("examples/web-app/ecosystem.config.cjs"), /kill_timeout: ([\d_]+)/);
   ok(requestsMs + TOTAL_MS.withWork < exampleMs);
   const [advisedMs = 0] = numbersIn(read("docs/operating/pm2.md"), /--kill-timeout (\d+)/);
