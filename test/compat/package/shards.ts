@@ -1,6 +1,6 @@
 // Follows docs/guides/sharding.md with the pack, and keeps posting through a deploy, a kill, new volumes, a moved shard and a restore.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { freePortRange } from "../../support/children.ts";
 import { copyProject, installWithNpm } from "./project.ts";
@@ -62,7 +62,7 @@ function replaceVolumes(chat: ShardProcesses, posters: Posters): Promise<void> {
   return posters.postDuring(async () => {
     for (const number of [1, 2, 3]) {
       await (number === 2 ? chat.stop(number) : chat.kill(number));
-      rmSync(join(chat.project, `data/${number}`), { recursive: true });
+      replaceVolume(chat, number);
       await chat.start([number]);
     }
   });
@@ -90,11 +90,17 @@ async function restoreService(chat: ShardProcesses, posters: Posters): Promise<v
   const late = new Posters(chat, "late");
   await late.postDuring(() => late.untilPostedToAll());
   await Promise.all(PROCESSES.map((number) => chat.stop(number)));
-  for (const number of [1, 2, 3]) rmSync(join(chat.project, `data/${number}`), { recursive: true });
+  for (const number of [1, 2, 3]) replaceVolume(chat, number);
   ok((await chat.follow("mosaik restore")).includes("rooms-3 at position"));
   await chat.start(PROCESSES);
   await posters.checkRooms();
   await posters.postDuring(() => posters.untilPostedToAll());
+}
+
+function replaceVolume({ project }: ShardProcesses, number: number): void {
+  const dataDir = join(project, `data/${number}`);
+  rmSync(dataDir, { recursive: true });
+  mkdirSync(dataDir);
 }
 
 async function deploy(chat: ShardProcesses, whileStopped = (_number: number): unknown => undefined): Promise<void> {
