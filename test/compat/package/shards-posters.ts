@@ -64,7 +64,9 @@ export class Posters {
       const ready = [...this.#chat.ready];
       const url = `${this.#chat.urlOf(ready[this.#requests++ % ready.length] as number)}/?${new URLSearchParams(fields)}`;
       try {
-        const response = await fetch(url, { method });
+        const request = fetch(url, { method });
+        this.#chat.pending.add(request);
+        const response = await request.finally(() => this.#chat.pending.delete(request));
         const body = await response.text();
         ok(response.ok, `${response.status} ${body}`);
         return JSON.parse(body);

@@ -22,6 +22,8 @@ interface Status {
 export class ShardProcesses implements AsyncDisposable {
   /** The processes that a load balancer would send requests to. */
   readonly ready: Set<number> = new Set();
+  /** The requests that a process has yet to answer. */
+  readonly pending: Set<Promise<unknown>> = new Set();
   readonly #children = new Map<number, Child>();
 
   constructor(
@@ -66,6 +68,8 @@ export class ShardProcesses implements AsyncDisposable {
   async stop(number: number): Promise<void> {
     const child = this.#children.get(number) as Child;
     this.ready.delete(number);
+    // Drains the process as the manual asks, because a request that is still connecting would find the port closed.
+    await Promise.allSettled(this.pending);
     child.signal("SIGTERM");
     await child.endsWithin(GRACE_MS);
     equal(await child.ended, "exit 0", `the shutdown of process ${number}`);
