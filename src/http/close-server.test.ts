@@ -55,6 +55,18 @@ for (const scheme of ["http", "https"])
       await closed;
     });
 
+    it("overrides a `Connection` header that the application sets, as a proxy middleware does", async (t) => {
+      const { server, open, request, stoppedListening } = await start(t, scheme);
+      const [first, second] = [open(), open()];
+      const [set, passed] = [await request(first), await request(second)];
+      const closed = closeServer(server, NO_TIMEOUT);
+      await stoppedListening();
+      set.setHeader("connection", "keep-alive").end("last");
+      passed.writeHead(200, { connection: "keep-alive", "content-length": 4 }).end("last");
+      for (const socket of [first, second]) match(await text(socket), /\r\nConnection: close\r\n.*last$/s);
+      await closed;
+    });
+
     it("answers one last request on an idle connection, and closes the connections that stay idle", async (t) => {
       const { server, open, openTcp, request, stoppedListening } = await start(t, scheme);
       const [racing, idle] = [open(), open()];

@@ -45,7 +45,19 @@ export async function closeServer(
 
 /** Has no effect once the headers are sent. Such a connection closes after its next request, or when it is idle. */
 function endKeepAlive(response: ServerResponse | null | undefined): void {
-  if (response?.headersSent === false) response.shouldKeepAlive = false;
+  if (response?.headersSent !== false) return;
+  response.shouldKeepAlive = false;
+  // A `Connection` header from the application overrides that, and a proxy middleware copies one from its upstream.
+  const { writeHead } = response;
+  response.writeHead = (...args: unknown[]) => {
+    if (response.hasHeader("connection")) response.setHeader("Connection", "close");
+    return Reflect.apply(writeHead, response, args.map(withoutConnectionHeader));
+  };
+}
+
+function withoutConnectionHeader(argument: unknown): unknown {
+  if (typeof argument !== "object" || argument === null || Array.isArray(argument)) return argument;
+  return Object.fromEntries(Object.entries(argument).filter(([name]) => name.toLowerCase() !== "connection"));
 }
 
 async function drain(env: Env, server: AnyServer, timeoutMs: number): Promise<void> {
