@@ -250,3 +250,12 @@ scenario("an export names its group, up to the longest name, and one of 0.1.0 na
   }
   equal((await checkExport(context, [OLD_EXPORT])).group, undefined);
 });
+
+scenario("an export waits briefly for a group that is still forming", async (nodes) => {
+  const [ada] = (await nodes.join(["ada", "bob"], { expect: 3 })) as [Counters];
+  const firstChunk = () => ada.export()[Symbol.asyncIterator]().next();
+  await nodes.within(6_000, rejects(firstChunk(), { code: "snapshot-refused", details: { reason: "no-state" } }));
+  const exporting = firstChunk();
+  await nodes.join(["cyd"], { expect: 3 });
+  equal((await exporting).done, false);
+});
