@@ -40,26 +40,13 @@ export interface Manifest {
 
 type StoreField = "onDisk" | "incarnation";
 
-interface Positions {
-  readonly groups: readonly Pick<ManifestGroup, "name" | "position" | "onDisk">[];
-}
-
-export function hasGroup({ groups }: Positions, group: string): boolean {
+export function hasGroup({ groups }: Pick<Manifest, "groups">, group: string): boolean {
   return groups.some(({ name }) => name === group);
 }
 
 /** Lists groups in a message. */
 export function quoted(groups: readonly string[]): string {
   return groups.map((group) => `\`${group}\``).join(", ");
-}
-
-/** Names the groups on disk whose position is lower in the later backup, as after a restart with an empty volume. */
-export function fallenGroups(earlier: Positions, later: Positions): string[] {
-  return earlier.groups.flatMap(({ name, position, onDisk }) => {
-    const next = later.groups.find((group) => group.name === name);
-    // The earlier backup decides, because a service that has lost its data directory may now run in memory.
-    return next !== undefined && next.position < position && (onDisk ?? next.onDisk ?? true) ? [name] : [];
-  });
 }
 
 /** Returns a safe file name for a group. It differs from all in `taken`, even on a file system that ignores case. */

@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fallenGroups } from "./manifest.ts";
+import { encodeIncarnation } from "../../groups/log/start-positions.ts";
+import { fallenGroups } from "./fallen-groups.ts";
 import { rotate } from "./rotation.ts";
 import type { BackupSource } from "./source.ts";
 import { writeFolder } from "./write-folder.ts";
@@ -88,4 +89,19 @@ it("takes a group's storage from the earlier backup, unless 0.7.0 wrote that", (
   deepEqual(falls({ onDisk: false }, { onDisk: true }), []);
   deepEqual(falls({}, { onDisk: false }), []);
   deepEqual(falls({}, {}), ["a"]);
+});
+
+it("counts a group that formed again empty as fallen, even if it has passed its old position", () => {
+  const incarnationOf = (id: number, hasState = false) =>
+    encodeIncarnation(new Uint8Array(16).fill(id), { start: 1e15, hasState, raisesTerms: true });
+  const falls = (position: number, incarnation: string | undefined): string[] =>
+    fallenGroups(
+      { groups: [{ name: "a", position, incarnation: incarnationOf(1) }] },
+      { groups: [{ name: "a", position: 9, ...(incarnation && { incarnation }) }] },
+    );
+  deepEqual(falls(2, incarnationOf(2)), ["a"]);
+  deepEqual(falls(2, incarnationOf(1)), []);
+  deepEqual(falls(2, incarnationOf(2, true)), []);
+  deepEqual(falls(2, undefined), []);
+  deepEqual(falls(0, incarnationOf(2)), []);
 });

@@ -3,7 +3,8 @@ import { existsSync, promises as files } from "node:fs";
 import { join } from "node:path";
 import { realFileSystem } from "../../storage/file/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
-import { fallenGroups, hasGroup, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
+import { fallenGroups } from "./fallen-groups.ts";
+import { hasGroup, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
 import type { WrittenBackup } from "./write-folder.ts";
 
 const OWN_NAME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z(\.part|\.deleted)?$/;

@@ -1,5 +1,6 @@
 /** Picks the point to restore, and reports what the operator should know about that choice. */
-import { fallenGroups, hasGroup, quoted } from "../backup/manifest.ts";
+import { fallenGroups } from "../backup/fallen-groups.ts";
+import { hasGroup, quoted } from "../backup/manifest.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../cli-failure.ts";
 import type { Output } from "../output.ts";

@@ -1,8 +1,9 @@
 /** Adds points to a series. Each builds on this writer's previous one, so a second writer cannot damage it. */
 import { join } from "node:path";
 import type { BackupGroup } from "../../operate/index.ts";
+import { fallenGroups } from "../backup/fallen-groups.ts";
 import { ignoreClosed } from "../backup/group-failure.ts";
-import { fallenGroups, hasGroup, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
+import { hasGroup, MANIFEST_FILE, type Manifest } from "../backup/manifest.ts";
 import { warnOfClosedGroups } from "../backup/report.ts";
 import type { BackupSource } from "../backup/source.ts";
 import { listGroups } from "../backup/write-folder.ts";
