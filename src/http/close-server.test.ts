@@ -137,7 +137,7 @@ describe("`closeServer`", { timeout: 60_000 }, () => {
     const sockets = Array.from({ length: 8 }, open);
     for (const socket of sockets) socket.write(GET);
     const closed = closeServer(server, NO_TIMEOUT);
-    for (const answer of await Promise.all(sockets.map(text))) match(answer, LAST_ANSWER);
+    for (const answer of await Promise.all(sockets.map(text))) match(answer, /^HTTP\/1.1 200 .*\r\n\r\nlast$/s);
     await closed;
   });
 

@@ -36,10 +36,14 @@ export async function closeServer(
   }
   checkOptions(options, ["timeoutMs"], { elsewhere: {} });
   const timeoutMs = checkTimeout(closeTimeoutOf(options.timeoutMs) ?? TIMEOUT_MS);
+  const env = realEnv();
+  const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;
+  // Keep-alive ends only afterwards, or its clients would reconnect to a port that is about to reset them.
+  await acceptBacklog(env, server, Math.min(GRACE_MS, timeoutMs));
   const onRequest = (_request: IncomingMessage, response: ServerResponse): void => endKeepAlive(response);
   server.prependListener("request", onRequest);
   for (const { _httpMessage } of connectionsOf(server)) endKeepAlive(_httpMessage);
-  await drain(realEnv(), server, timeoutMs);
+  await drain(env, server, endUs);
   server.off("request", onRequest);
 }
 
@@ -60,10 +64,8 @@ function withoutConnectionHeader(argument: unknown): unknown {
   return Object.fromEntries(Object.entries(argument).filter(([name]) => name.toLowerCase() !== "connection"));
 }
 
-async function drain(env: Env, server: AnyServer, timeoutMs: number): Promise<void> {
-  const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;
+async function drain(env: Env, server: AnyServer, endUs: number): Promise<void> {
   const leftMs = (): number => (endUs - env.clock.monotonicUs()) / 1_000;
-  await acceptBacklog(env, server, Math.min(GRACE_MS, timeoutMs));
   // A server does not wait for the connections that a sticky balancer has handed to it.
   const closes = connectionsOf(server).map((connection) => new Promise((resolve) => connection.once("close", resolve)));
   const closed = Promise.all([stopListening(server), ...closes]);
