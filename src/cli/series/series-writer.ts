@@ -64,6 +64,8 @@ export class SeriesWriter {
   #outline: readonly SeriesPoint[] = [];
   /** This writer's points that the listing lacks. */
   #unlistedIds: string[] = [];
+  /** The points that this writer has marked since the listing. */
+  #newlyMarkedIds: string[] = [];
   #hasConflict = false;
   /** The marks that were reported since the last full backup. */
   readonly #reportedMarks = new Set<string>();
@@ -130,7 +132,7 @@ export class SeriesWriter {
     if (series === undefined || latest === undefined || this.#roundsSinceListing > 0) return;
     // A service may join a group only on demand, so a missing group may still have data.
     const neededIds = latest.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
-    neededIds.push(...findConflict(this.#outline).neededIds);
+    neededIds.push(...findConflict(this.#outline).neededIds, ...this.#newlyMarkedIds);
     // A default restore then takes the point before it, which a second command may have stored.
     if (latest.missing.length > 0) neededIds.push(...series.ids.filter((id) => id < latest.id).slice(-1));
     for (const id of await expireChains(series, latest.id, neededIds, nowMs(), keepDays))
@@ -144,6 +146,7 @@ export class SeriesWriter {
     if (known !== undefined && ++this.#roundsSinceListing * NAMES_PER_ROUND < known.files.size) return known;
     this.#roundsSinceListing = 0;
     this.#unlistedIds = [];
+    this.#newlyMarkedIds = [];
     return SeriesReader.open(this.#options.destination);
   }
 
@@ -235,7 +238,7 @@ export class SeriesWriter {
       // One of two rivals is behind in every round.
       if (fallen === undefined || (isOther && isRival)) continue;
       const text = "A group's position fell after this backup. Delete this file to let the backup expire.\n";
-      await series.destination.put(markName(point.id), Buffer.from(text));
+      await this.#mark(point.id, text);
       // A history that returns has not restarted empty, and restoring its rival would lose writes. The conflict has its own warning.
       const hasReturned = isOther && this.#outline.some((known) => isSameHistory(known, groups));
       if (hasReturned) this.#reportedMarks.add(point.id);
@@ -249,10 +252,15 @@ export class SeriesWriter {
 
   /** Marks the points of the groups for which the manifest has no more space, because expiry would no longer know of them. */
   async #markUnlisted(unlisted: PointContent["lastSeen"]): Promise<void> {
-    const { destination, except } = this.#options;
+    const { except } = this.#options;
     const text = "This is the last backup of a group that is no longer joined. Delete this file to let it expire.\n";
     for (const id of new Set(unlisted.filter(({ group }) => !except.includes(group)).map((one) => one.id)))
-      await destination.put(markName(id), Buffer.from(text));
+      await this.#mark(id, text);
+  }
+
+  async #mark(id: string, text: string): Promise<void> {
+    this.#newlyMarkedIds.push(id);
+    await this.#options.destination.put(markName(id), Buffer.from(text));
   }
 
   #reportMark(id: string, reason: string): void {

@@ -197,6 +197,19 @@ it("keeps the last backup of a missing group, and warns with each full backup, u
   equal(shop.has(last), false);
 });
 
+it("keeps the last backup of a group that returns empty after that backup is old enough to expire", async () => {
+  const shop = new Shop(home);
+  const last = await shop.add("precious");
+  shop.groups.delete("orders");
+  for (const days of [1, 9, 1]) {
+    shop.nowMs += days * DAY_MS;
+    shop.set("jobs", String(shop.nowMs));
+    await shop.add();
+  }
+  for (const text of ["empty", "later"]) await shop.add(text);
+  equal((await shop.restore(last.completedAt)).orders, "precious");
+});
+
 it("goes back by only one point if a group closes before each, and names what that one lacks", async () => {
   const shop = new Shop(home);
   for (const game of ["chess", "go", "darts"]) shop.set(game, game);
