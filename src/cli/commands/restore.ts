@@ -22,7 +22,7 @@ Exit codes: 0 done, 1 rejected, 2 --yes is needed and there is no terminal.`,
   options: {
     all: { type: "boolean", help: "restore all groups from a backup's folder" },
     yes: { type: "string", value: "NETWORK", help: "confirm that `--all` replaces all groups" },
-    before: { type: "string", value: "TIME", help: "use the last backup completed by TIME, or the one with that id" },
+    before: { type: "string", value: "TIME", help: "use the last backup by TIME, or the one with that id" },
     into: { type: "string", value: "FOLDER", help: "only extract the backup into FOLDER" },
     "if-empty": { type: "boolean", help: "restore only into an empty data directory" },
     "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
