@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import type { Network } from "../../../src/index.ts";
-import { SimDisk } from "../../../src/storage/index.ts";
+import { SimDisk, type StoredGroups } from "../../../src/storage/index.ts";
 import { type Counters, counted, scenario } from "../../support/groups/nodes.ts";
 import { Hosts, idOf, open } from "./unjoined-kit.ts";
 
@@ -65,8 +65,14 @@ scenario("an open group and wrong arguments are rejected, and nothing changes", 
 
 for (const kind of ["files", "stores"]) {
   scenario(`close, discard and join take effect in call order on a disk with ${kind}`, async (nodes) => {
-    const options = kind === "stores" ? { disk: new SimDisk("ada", nodes.world.random.fork("ada")) } : {};
-    const [ada] = (await new Hosts(nodes).start(["ada"], options)) as [Network];
+    const hosts = new Hosts(nodes);
+    const disk = kind === "stores" ? new SimDisk("ada", nodes.world.random.fork("ada")) : hosts.diskOf("ada");
+    const storage = disk.storage(nodes.world.env("ada"));
+    const stored = storage.stored as StoredGroups;
+    const discard: StoredGroups["discard"] = (...args) => nodes.sleep(100).then(() => stored.discard(...args));
+    const [ada] = (await hosts.start(["ada"], { storage: { ...storage, stored: { ...stored, discard } } })) as [
+      Network,
+    ];
     const before = open(ada, "room", ALONE);
     await before.execute({ add: 7 });
     void before.close();
