@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { encodeIncarnation } from "../../groups/log/start-positions.ts";
+import { encodeIncarnation } from "../../groups/index.ts";
 import { fallenGroups } from "./fallen-groups.ts";
 import { rotate } from "./rotation.ts";
 import type { BackupSource } from "./source.ts";
