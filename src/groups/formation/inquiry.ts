@@ -2,6 +2,8 @@ import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 
+type InquiryContext = Pick<MemberContext, "connections" | "groupId" | "from">;
+
 /**
  * Asks each bootstrap address, and each peer that advertises the group, whether the group already exists. A member
  * needs those answers before it forms or automatically recovers the group, or it might create a second one.
@@ -13,7 +15,7 @@ import type { MemberContext } from "../driver/member-context.ts";
  * `unanswered` even after discovery has dropped it.
  */
 export class Inquiry {
-  readonly #context: Pick<MemberContext, "connections" | "groupId">;
+  readonly #context: InquiryContext;
   readonly #directory: PeerDirectory;
   readonly #addresses: ReturnType<PeerDirectory["askBootstrap"]>;
   readonly #endHurry: () => void;
@@ -23,7 +25,7 @@ export class Inquiry {
   readonly #unjoined = new Map<PeerId, string>();
 
   /** @param onChange - called when an address has answered. The member already learns of changes to entries and connections */
-  constructor(context: Pick<MemberContext, "connections" | "groupId">, directory: PeerDirectory, onChange: () => void) {
+  constructor(context: InquiryContext, directory: PeerDirectory, onChange: () => void) {
     this.#context = context;
     this.#directory = directory;
     this.#addresses = directory.askBootstrap(context.groupId, onChange);
@@ -43,8 +45,10 @@ export class Inquiry {
     return [...this.#addresses.silent(), ...this.#silentMembers, ...this.#unjoinedNodes];
   }
 
+  /** Empty for a group that starts from the application's export, because that is how an application moves a closed group to another node. */
   get #unjoinedNodes(): Iterable<string> {
-    const { connections, groupId } = this.#context;
+    const { connections, from, groupId } = this.#context;
+    if (from !== undefined) return [];
     const directory = this.#directory;
     for (const peer of this.#unjoined.keys())
       if (directory.get(peer) !== undefined || directory.hasDeparted(peer)) this.#unjoined.delete(peer);

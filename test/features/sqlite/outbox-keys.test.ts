@@ -9,6 +9,7 @@ import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { token } from "../client/setup.ts";
 import { withDatabase } from "./kit.ts";
+import { simulationOf } from "./member-kit.ts";
 
 const migrations = [OUTBOX_MIGRATION];
 const Charges = defineQueue<string>("charges");
@@ -29,7 +30,8 @@ function keysOf(group: CollectionGroup): string[] {
 
 for (const hasJob of [true, false]) {
   it(`messages keep their keys after a restore, if the saved queue ${hasJob ? "has a job" : "is empty"}`, () =>
-    withDatabase({ migrations, members: 1 }, async ({ sim, nodes, dbs }) => {
+    withDatabase({ migrations, members: 1 }, async (cluster) => {
+      const { sim, nodes, dbs } = cluster;
       const group = nodes[0].network.collections.join("jobs", { expect: 1 });
       const outbox = openOutbox(dbs[0], group, Charges);
       if (hasJob) await outbox.add(dbs[0], "tea");
@@ -44,9 +46,9 @@ for (const hasJob of [true, false]) {
       const before = keysOf(group);
       await sim.sleep(5_000);
       await Promise.all([dbs[0].close(), group.close()]);
-      for (const name of ["shop", "jobs"]) await nodes[0].network.groups.discard(name);
 
       const { network } = await sim.node("restored");
+      simulationOf(cluster).invariants.allowRivals();
       const db = openDatabase(network, "shop", { expect: 1, migrations, from: rows });
       await db.when.online({ timeoutMs: 30_000 });
       const restored = network.collections.join("jobs", { expect: 1, from: [jobs] });
