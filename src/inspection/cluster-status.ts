@@ -94,6 +94,8 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   readonly collections: CollectionsSummary | null;
   /** Only for a SQLite database, unless it is hidden. */
   readonly database?: DatabaseSummary;
+  /** The timers that are set. Only for a state machine with `onTimer`, unless it is hidden. */
+  readonly timers?: number;
 }
 
 export interface NodeSummary {
@@ -276,6 +278,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
       names.of,
     ),
     ...(database && { database }),
+    ...(best?.view.timers !== undefined && { timers: best.view.timers }),
     ...summarizeVersion(
       views.map(({ view }) => view),
       leading?.view,

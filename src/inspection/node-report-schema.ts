@@ -125,6 +125,8 @@ const groupReport = object({
   collections: optional(collectionsReport),
   /** Only for a SQLite database. Since 0.5.0. */
   database: optional(databaseReport),
+  /** The timers that are set. Only for a state machine with `onTimer`. Since 0.10.0. */
+  timers: optional(number),
   /** The state machine version that the group uses. Since 0.7.0. */
   version: optional(number),
   /** A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the switch. Since 0.7.0. */

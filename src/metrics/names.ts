@@ -130,6 +130,7 @@ export const METRICS = {
     "group",
     "The `maxOutboxBytes` at which this member's commands fail.",
   ),
+  groupTimers: gauge("group_timers", "group", "Timers that a state machine has set, and that have not fired yet."),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
   groupBackup: gauge(
     "group_backup_timestamp_seconds",

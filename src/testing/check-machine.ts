@@ -40,6 +40,7 @@ interface Step {
   readonly logged: LoggedCommand;
   readonly result: unknown;
   readonly emitted: object | undefined;
+  readonly timers: object | undefined;
   readonly state: readonly Uint8Array[] | undefined;
   readonly reading?: Reading | undefined;
 }
@@ -166,7 +167,8 @@ class MachineCheck {
           `${both} returned different results for ${which}: ${differenceOf("results", results, expected)}`,
         );
       const [emitted, separately] = [batching, single].map((copy) => emittedSince(copy, batch[0] as LoggedCommand));
-      this.#assertSameMessages(emitted, separately, `${both} emitted different messages for ${which}`);
+      this.#assertSame("emitted", emitted, separately, `${both} emitted different messages for ${which}`);
+      this.#assertSame("timers", batching.timers, single.timers, `${both} set different timers for ${which}`);
       if (isDeepStrictEqual(stateOf(batching), stateOf(single))) continue;
       this.#assertSameState(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
     }
@@ -175,16 +177,17 @@ class MachineCheck {
   #runRandomCommand(number: number): Step {
     const draw = (): number => this.#random.uint32() / 2 ** 32;
     this.#log.timeMs += this.#random.below(STEP_MS_MAX);
-    const made = this.#make(draw);
+    const next = this.#first.nextCommand(this.#log, () => this.#make(draw));
     // The application may change the object later.
-    const command = copyOf(made);
-    const logged = this.#log.append(made);
+    const command = copyOf(next.command);
+    const logged = this.#log.append(next.value);
     if (number <= BATCHED_RUNS_MAX) this.#batched.push(logged);
     const before = this.#state;
     const outcome = this.#first.apply(logged);
     this.#state = this.#first.snapshot();
     const emitted = emittedSince(this.#first, logged);
-    const step = { number, command, logged, result: resultOf(outcome), emitted, state: this.#state };
+    const { timers } = this.#first;
+    const step = { number, command, logged, result: resultOf(outcome), emitted, timers, state: this.#state };
     if (outcome.type === "failed") throw this.#stepError(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
       this.#assertSameState(
@@ -237,11 +240,14 @@ class MachineCheck {
       this.#second.snapshot(),
       `${this.#describeStep(step)} had different effects on two replicas`,
     );
-    this.#assertSameMessages(
+    this.#assertSame(
+      "emitted",
       step.emitted,
       emittedSince(this.#second, step.logged),
       `${this.#describeStep(step)} emitted different messages on two replicas`,
     );
+    const differentTimers = `${this.#describeStep(step)} set different timers on two replicas`;
+    this.#assertSame("timers", step.timers, this.#second.timers, differentTimers);
     this.#replayQuery(step.reading, `on two replicas after command ${step.number}`);
   }
 
@@ -268,8 +274,8 @@ class MachineCheck {
     throw this.#errorWithSeed(`${message}: ${differenceOf(name, a, b)}`);
   }
 
-  #assertSameMessages(one: object | undefined, other: object | undefined, message: string): void {
-    if (!isDeepStrictEqual(one, other)) throw this.#errorWithSeed(`${message}: ${differenceOf("emitted", one, other)}`);
+  #assertSame(name: string, one: object | undefined, other: object | undefined, message: string): void {
+    if (!isDeepStrictEqual(one, other)) throw this.#errorWithSeed(`${message}: ${differenceOf(name, one, other)}`);
   }
 
   #describeStep({ number, command }: Step): string {

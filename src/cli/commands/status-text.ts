@@ -59,7 +59,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   );
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
-  if (groups.length > 0) parts.push(table([GROUP_COLUMNS, ...groups.map(groupRow)]));
+  if (groups.length > 0) parts.push(groupTable(groups));
   const databases = databasesOf(groups).map(({ name, bytes, copies }) => [
     name,
     sizeOf(bytes),
@@ -83,6 +83,11 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
 export function verdictText({ verdict, summary, problems: { length } }: ClusterStatus): string {
   if (verdict !== "well" || length === 0) return summary;
   return `${summary}, but ${length === 1 ? "1 problem needs" : `${length} problems need`} attention`;
+}
+
+function groupTable(groups: readonly GroupSummary[]): string {
+  if (groups.every(({ timers }) => timers === undefined)) return table([GROUP_COLUMNS, ...groups.map(groupRow)]);
+  return table([[...GROUP_COLUMNS, "TIMERS"], ...groups.map((group) => [...groupRow(group), `${group.timers ?? ""}`])]);
 }
 
 function groupRow(group: GroupSummary): readonly string[] {

@@ -181,7 +181,7 @@ export class CommandCompatibility {
         this.#options.connections().memberVersions.settlesInMs(what, value) === 0);
     const next = decideVersion(agreed, known, { commands, isSettled });
     if (firstUse !== undefined && next?.version === queueVersion) {
-      const reason = `it adds a queue to \`emits\`, and command \`${firstUse}\` was used for the first time`;
+      const reason = `it adds \`onTimer\` or a queue in \`emits\`, and command \`${firstUse}\` was used for the first time`;
       this.#options.warn(
         `the group switches to version ${queueVersion} now, because ${reason}. The deploy can no longer be rolled back`,
       );

@@ -55,7 +55,9 @@ export class WritePermissionCheck {
     if (isUpkeep === undefined || !this.#isVoter(author)) return false;
     try {
       return batches.every((batch) =>
-        readCommands(batch, runtime.readCommand, compatibility.logForm).every(({ value }) => isUpkeep(value)),
+        readCommands(batch, runtime.readCommand, compatibility.logForm).every(
+          ({ value, timer }) => timer !== undefined || isUpkeep(value),
+        ),
       );
     } catch {
       // A command that this state machine cannot decode may be a write from a later version.

@@ -18,7 +18,7 @@ export interface OutboxReporterOptions {
   readonly lastKnown: () => Index;
 }
 
-/** Reports messages that are not being delivered, and calls of `emit` that did nothing. Only a state machine with `emits` has one. */
+/** Reports messages that are not being delivered, and calls of `emit` and `setTimer` that did nothing. Only a state machine with an outbox has one. */
 export class OutboxReporter {
   readonly #options: OutboxReporterOptions;
   /** By queue, the position of a pending message, and since when it has been watched. */
@@ -41,11 +41,17 @@ export class OutboxReporter {
     // An outdated outbox says nothing about the deliveries.
     if (replica.index < replayEnd || replica.failure !== undefined || !hasLeader()) return this.#watched.clear();
     const outbox = replica.machine.outbox as MachineOutbox;
+    if (outbox.skippedTimerIndex > replayEnd)
+      this.#warnOfSkipped("`setTimer` set no timer, because the `version` that added `onTimer`");
     const share = outbox.bytes / bytesMax;
     const filling = share >= BACKLOG.share ? largestOf(outbox) : undefined;
     for (const backlog of outbox.backlogs) {
       const { queue, skippedIndex } = backlog;
-      if (skippedIndex > replayEnd) this.#warnOfSkippedEmit(queue);
+      if (skippedIndex > replayEnd)
+        this.#warnOfSkipped(
+          `\`emit\` added no job to queue \`${queue}\`, because the \`version\` that added it to \`emits\``,
+          queue,
+        );
       if (this.#watchWaitMs(backlog) >= BACKLOG.afterMs || backlog === filling) {
         const text = `group \`${context.name}\` has ${countText(backlog)}: ${FIX}`;
         const limit = `Its outbox is at ${Math.floor(100 * share)}% of \`maxOutboxBytes\`, and all commands fail at 100%`;
@@ -69,12 +75,12 @@ export class OutboxReporter {
     return 0;
   }
 
-  #warnOfSkippedEmit(queue: string): void {
-    if (this.#warned.has(queue)) return;
-    this.#warned.add(queue);
+  #warnOfSkipped(what: string, queue?: string): void {
+    if (this.#warned.has(what)) return;
+    this.#warned.add(what);
     const { logger, name } = this.#options.context;
-    const text = `\`emit\` added no job to queue \`${queue}\`, because the \`version\` that added it to \`emits\` had not taken effect`;
-    logger.warn({ group: name, queue }, `${text}: \`mosaik status\` shows when the group switches`);
+    const text = `${what} had not taken effect: \`mosaik status\` shows when the group switches`;
+    logger.warn({ group: name, ...(queue !== undefined && { queue }) }, text);
   }
 }
 

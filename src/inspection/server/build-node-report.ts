@@ -130,6 +130,7 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     lag: lagOf(member),
     collections: reportCollections(id, node),
     database: reportDatabase(member),
+    timers: member.timers?.size,
     version: raftNode?.replica.agreed?.version,
     pendingVersion: member.compatibility.pendingVersion,
   };
