@@ -4,6 +4,7 @@ import {
   readAcknowledgement,
   writeAcknowledgement,
 } from "../../../src/groups/machine/outbox-codec.ts";
+import { readFiringHead, writeFiringHead } from "../../../src/groups/machine/timer-firing.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
@@ -34,5 +35,14 @@ export const outboxTargets: readonly FuzzTarget[] = [
       return encodeMessages([{ ...head(chance), messages }]).next().value as Uint8Array;
     },
     decode: decodeMessages,
+  },
+  {
+    name: "timer-firing",
+    make: (chance) => {
+      const writer = new ByteWriter();
+      writeFiringHead(writer, { id: text(chance, 20), atMs: chance.number(), position: chance.number() });
+      return writer.finish();
+    },
+    decode: (bytes) => readFiringHead(new ByteReader(bytes)),
   },
 ];

@@ -1,0 +1,49 @@
+import { deepEqual, equal } from "node:assert/strict";
+import { it } from "node:test";
+import { SeededRandom } from "../../env/index.ts";
+import { decodeMessages } from "./outbox-codec.ts";
+import { MachineTimers, type PendingTimer } from "./timers.ts";
+
+const plain = (timers: Iterable<PendingTimer>) =>
+  Array.from(timers, ({ id, atMs, position }) => ({ id, atMs, position }));
+
+function restored(chunks: Iterable<Uint8Array>): MachineTimers {
+  const timers = new MachineTimers();
+  for (const chunk of chunks) timers.restore(decodeMessages(chunk).messages);
+  return timers;
+}
+
+it("timers come due in the order of a sorted list, whatever is set, cancelled, skipped or restored", () => {
+  const random = new SeededRandom(1, "timers");
+  let timers = new MachineTimers();
+  let model: (PendingTimer & { isSkipped?: boolean })[] = [];
+  for (let position = 1; position <= 5_000; position++) {
+    const [id, action] = [`t${random.below(80)}`, random.below(100)];
+    const known = model.find((timer) => timer.id === id);
+    if (action < 90) model = model.filter((timer) => timer !== known);
+    if (action < 60) {
+      const timer = { id, atMs: random.below(30), position };
+      model.push(timer);
+      timers.set(timer);
+    } else if (action < 90) timers.cancel(id);
+    else if (action === 99) [timers, model] = [restored(timers.capture()), plain(model)];
+    else if (known !== undefined) {
+      timers.skip(known);
+      known.isSkipped = true;
+    }
+    const [nowMs, count] = [random.below(30), random.below(20)];
+    const sorted = model.filter(({ isSkipped }) => !isSkipped).sort((a, b) => a.atMs - b.atMs);
+    deepEqual(plain(timers.due(nowMs, count)), plain(sorted.filter(({ atMs }) => atMs <= nowMs).slice(0, count)));
+    equal(timers.earliest?.id, sorted[0]?.id);
+    deepEqual(plain(timers.values()), plain(model));
+  }
+});
+
+it("a capture of many timers is whole, and later changes do not affect it", () => {
+  const timers = new MachineTimers();
+  for (let position = 0; position < 3_000; position++) timers.set({ id: `t${position}`, atMs: 7, position });
+  const [expected, capture] = [plain(timers.values()), timers.capture()];
+  timers.cancel("t1");
+  timers.set({ id: "t2", atMs: 8, position: 3_000 });
+  deepEqual(plain(restored(capture).values()), expected);
+});

@@ -1,0 +1,53 @@
+import {
+  type ApplyContext,
+  cancelTimer,
+  defineMachine,
+  emit,
+  type Group,
+  Rejection,
+  setTimer,
+} from "../../../src/index.ts";
+import { Mails } from "./outbox-kit.ts";
+
+export interface AlarmOptions {
+  /** Version 1 has no timers. */
+  version?: number;
+  clock?: "wall";
+  /** Added to the time of each timer. */
+  extraMs?: number;
+  /** The command of a timer whose id starts with `bug` no longer throws. */
+  isFixed?: boolean;
+  maxOutboxBytes?: number;
+}
+
+/** Records each timer that fires, and how late it is. */
+export function alarms({ version = 2, clock, extraMs = 0, isFixed = false, maxOutboxBytes }: AlarmOptions = {}) {
+  return defineMachine("alarms", {
+    version,
+    clock,
+    emits: [Mails],
+    maxOutboxBytes,
+    onTimer: version < 2 ? undefined : (id) => ({ ring: id.startsWith("invalid") ? (Symbol() as never) : id }),
+    state: () => ({ times: new Map<string, number>(), rung: [] as { id: string; lateMs: number }[] }),
+    commands: {
+      set({ times }, [id, inMs]: readonly [string, number], context: ApplyContext) {
+        times.set(id, context.timeMs + inMs);
+        return version >= 2 && setTimer(context, id, context.timeMs + inMs + extraMs);
+      },
+      cancel: (_state, id: string, context: ApplyContext) => void (version >= 2 && cancelTimer(context, id)),
+      ring({ times, rung }, id: string, context: ApplyContext) {
+        if (id.startsWith("rejected")) throw new Rejection("too-late");
+        rung.push({ id, lateMs: context.timeMs - (times.get(id) as number) });
+        if (id.startsWith("bug") && !isFixed) throw new Error("a bug");
+        cancelTimer(context, `after ${id}`);
+      },
+      mail: (_state, text: string, context: ApplyContext) => emit(context, Mails, text),
+    },
+    queries: { rung: ({ rung }) => rung, count: ({ rung }) => rung.length },
+  });
+}
+export type Alarms = Group<ReturnType<typeof alarms>>;
+
+export async function rungOn(group: Alarms): Promise<string[]> {
+  return (await group.query("rung")).result.map(({ id }) => id);
+}
