@@ -140,6 +140,7 @@ export function forClient(error: unknown): MosaikError {
       `the call's input or stored value is invalid: ${isError(error) ? error.message : "no reason was given"}`,
     );
   if (!MosaikError.is(error, "closed", "not-ready", "machine-failed", "storage-failed")) return error;
+  // Workers look for `machine-failed` in this text, and postpone their jobs.
   const text = `this gateway's member cannot serve calls, because of \`${error.code}\`: use another gateway`;
   if (error.outcome === "unknown") return mosaikError("outcome-unknown", text, { outcome: "unknown" });
   return mosaikError("group-offline", text, { outcome: "not-applied", details: { state: "closed" } });

@@ -63,6 +63,20 @@ class Workers(ServerTest):
         self.assertEqual([self.wait_for(id, "done")["result"] for id in ids], [2, 4, 6])
         self.assertEqual(self.stock["sum"], 6)
 
+    def test_a_deploy_uses_no_attempt(self) -> None:
+        def handle(job: Job[str]) -> None:
+            if not job.progress:
+                job.save("refused")
+                raise RuntimeError("cannot report") from MosaikError("command-unsupported", "upgrade first")
+
+        for id, attempts in (("a", 2), ("b", 2), ("once", 1)):
+            self.jobs.add(id, id=id, attempts=attempts)
+        with self.assertLogs("mosaik") as logs:
+            self.start(handle)
+            self.assertEqual([self.wait_for(id, "done")["attempts"] for id in "ab"], [1, 1])
+        self.wait_for("once", "failed")
+        self.assertEqual(sum("finish the deploy" in line for line in logs.output), 1)
+
     def test_failures(self) -> None:
         def handle(job: Job[str]) -> object:
             if job.value == "reject":

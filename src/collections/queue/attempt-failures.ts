@@ -13,7 +13,7 @@ export function undecodableJobs(clock: Clock): PostponedJobs {
 }
 
 /**
- * Tracks the two obstacles for which a worker postpones a job instead of failing it. Each has its own delays and grace
+ * Tracks two obstacles for which a worker postpones a job instead of failing it. Each has its own delays and grace
  * period, and time spent waiting for one never counts toward the other.
  *
  * For example, a job that was undecodable for nine minutes still gets ten minutes if its writes then do not fit.

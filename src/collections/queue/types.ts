@@ -150,7 +150,11 @@ export type WorkOptions<Value = unknown, Result = unknown> = {
    * is free. It also deadlocks if it awaits its own worker's `close`. Both are logged as a `possible deadlock` after a minute without progress.
    */
   readonly concurrency?: number | undefined;
-  /** How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
+  /**
+   * How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5.
+   *
+   * Unless it is 1, a handler that throws `machine-failed` or `command-unsupported`, as during a deploy, uses no attempt for up to an hour.
+   */
   readonly attempts?: number | undefined;
   /** The wait after a failed attempt, unless the job has its own. The default, which also applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
   readonly backoffMs?: number | ((attempt: number, error: unknown, job: JobAttempt<Value>) => number) | undefined;

@@ -153,6 +153,17 @@ for (const version of [1, 2]) {
   });
 }
 
+scenario("a job whose handler needs a newer version of collections waits for it", async (nodes) => {
+  const { group, upgrade } = await groupAt(nodes, 2);
+  const jobs = group.collection(Jobs);
+  await jobs.add("a", { id: "a" });
+  jobs.work(({ id }) => (id === "a" ? jobs.add("b", { id: "b", attempts: 3 }).then(() => {}) : undefined));
+  await nodes.sleep(20_000);
+  equal(summary(jobs, "a"), "delayed 0");
+  await upgrade();
+  await soon(nodes, () => summary(jobs, "a") === "done 1", 40_000);
+});
+
 withClient(
   "a worker keeps the outcome that a gateway of 0.4.0 cannot record before an upgrade",
   async (client, shop) => {
