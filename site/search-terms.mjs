@@ -37,7 +37,7 @@ const TERMS = {
   "guides/cache#computing-a-value-once": "stampede, thundering herd, singleflight, memoize",
   "guides/cache#eviction": "lru, eviction",
   "guides/state": "state machine, fsm, event sourcing",
-  "guides/state#effects-and-timers": "emit, side effect, timer, domain event",
+  "guides/workflows": "emit, side effect, timer, domain event, saga, durable execution",
   "guides/sharding": "shard, sharding, multi-tenant, scale out",
   "guides/jobs": "queue, job queue, task queue, work queue, message queue, background job, sqs, rabbitmq",
   "guides/jobs#retries-and-hooks": "retry, backoff, exponential backoff",

@@ -21,6 +21,7 @@ const MANUAL = {
     "guides/sql-tools",
     "guides/cache",
     "guides/state",
+    "guides/workflows",
     "guides/changing",
     "guides/own-store",
     "guides/sharding",

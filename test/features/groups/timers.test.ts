@@ -1,9 +1,11 @@
 // Timers in a running group.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { dropMessages, type OpenOptions } from "../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { collect } from "../sqlite/backup-kit.ts";
+import { SECRET, statusOf } from "./cluster-status.ts";
 import { asleep, untilAsleep } from "./hibernation-kit.ts";
 import { loggersOf, Mails, NAMES, serviceOf } from "./outbox-kit.ts";
 import { type AlarmOptions, type Alarms, alarms, rungOn } from "./timers-kit.ts";
@@ -210,4 +212,17 @@ scenario("the comparison of replicas repairs a member whose timers differ", asyn
   deepEqual(await rungOn(odd), ["tea"]);
   const errors = nodes.log.filter(({ level, message }) => level === "error" && /differ|diverge/.test(message));
   expectErrors(nodes, ...errors.map(({ message }) => message));
+});
+
+scenario("`mosaik status` counts the timers of a state machine that has them", async (nodes) => {
+  const network = await nodes.start("ada", { secret: SECRET });
+  await network.groups.join("plain", { expect: 1 }).when.online();
+  ok(!statusText("test", await statusOf(nodes), 0).includes("TIMERS"));
+  await setMany(network.groups.join("alarms", { machine: alarms(), expect: 1 }), "tea", 7, 60_000);
+  const text = statusText("test", await statusOf(nodes), 0);
+  match(text, /VERSION +TIMERS\nalarms .* 2 +7\nplain .* 1 of 1 +0$/m);
+  deepEqual(
+    network.status().groups.map((group) => "timers" in group),
+    [false, true],
+  );
 });

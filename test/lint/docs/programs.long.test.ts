@@ -1,7 +1,7 @@
 // The programs of these pages run as they are typed, and print what the page says.
 import { match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Reader, stepsOf, textOf } from "./programs.ts";
+import { Reader, stepsOf, type Typed, textOf } from "./programs.ts";
 
 function firstExampleOf(page: string, heading?: string): string {
   const program = /^```ts\n(.*?)^```$/ms.exec(textOf(page, heading))?.[1];
@@ -51,14 +51,22 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     });
   }
 
-  it("the auction's timer closes it", async () => {
-    const [saved, typed] = stepsOf("docs/guides/state.md", "Effects and timers");
-    ok(saved !== undefined && "file" in saved && typed !== undefined && "printed" in typed);
+  it("the orders of the workflow reach their ends, and the live view follows them", async () => {
+    const page = "docs/guides/workflows.md";
+    const [orders, payments, ...typed] = stepsOf(page);
+    ok(orders !== undefined && "file" in orders && payments !== undefined && "file" in payments);
+    const view = /^```typescript\n(.*?)^```$/ms.exec(textOf(page, "A live view"))?.[1];
+    const render = `const render = (all) => all.get("soup") === "refunded" && console.log([...all].join(" "));`;
+    const program = orders.program.replace("const events", `${render} void (async () => { ${view} })();\n$&`);
     await using reader = await Reader.open();
     // Saving a program strips its types, so it needs no tsx.
     await reader.follow([
-      { ...saved, file: "auction.mjs" },
-      { ...typed, command: "node auction.mjs" },
+      { file: "orders.mjs", program },
+      { ...payments, file: "payments.mjs" },
+      ...(typed as Typed[]).map(({ command, printed }) => ({
+        command: command.replace(/npx tsx (\w+)\.mts/, "node $1.mjs"),
+        printed: printed.length === 0 ? [] : [...printed, "pizza,accepted caviar,declined soup,refunded"],
+      })),
     ]);
   });
 
