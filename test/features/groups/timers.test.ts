@@ -223,6 +223,6 @@ scenario("`mosaik status` counts the timers of a state machine that has them", a
   match(text, /VERSION +TIMERS\nalarms .* 2 +7\nplain .* 1 of 1 +0$/m);
   deepEqual(
     network.status().groups.map((group) => "timers" in group),
-    [false, true],
+    [true, false],
   );
 });
