@@ -72,9 +72,10 @@ export class EntryIndex {
     return index <= this.#base || index > this.end ? undefined : find(this.#terms, index);
   }
 
-  /** The first segment with a kept entry. */
+  /** The first segment with a kept entry. Undefined while none is in a file, when the only run may be that of pruned entries. */
   get firstSegment(): number | undefined {
-    return this.#segments[0]?.value;
+    const first = this.locate(this.#base + 1);
+    return first === undefined || first.position === 0 ? undefined : first.segment;
   }
 
   /** The data of the kept entries. The count stops at about `max`. */

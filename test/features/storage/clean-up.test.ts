@@ -77,3 +77,17 @@ test("a power loss before the deletions loses nothing", async () => {
   equal(count("snapshot"), 1);
   ok(count("log") <= 2, `${count("log")} segments`);
 });
+
+test("a pruned segment is deleted although the entries that stay were not in a file at the time", async () => {
+  const { store, release, count } = await storeWithHeldDeletions();
+  release();
+  const entry = (index: number) => ({ index, term: 1, kind: 1, data: Uint8Array.of(index) });
+  await store.append([entry(1)]);
+  await store.startSegment?.();
+  await (await store.createSnapshot({ ...store.last, configuration: new Uint8Array(0) })).save();
+  await Promise.all([store.append([entry(2)]), store.prunePrefix(1)]);
+  await store.deleteObsoleteFiles?.();
+  equal(count("log"), 1);
+  deepEqual([...((await store.get(2))?.data ?? [])], [2]);
+  await store.close();
+});
