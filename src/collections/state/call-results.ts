@@ -122,6 +122,13 @@ export class CallResults {
     }
   }
 
+  /** True if a value is kept that a command up to this position returned. */
+  hasValueUpTo(position: number): boolean {
+    if (this.bytes === 0) return false;
+    for (const size of this.sizes()) if (size.position <= position) return true;
+    return false;
+  }
+
   /** Drops the values that commands up to `position` returned, and keeps only the fact that they were applied. */
   shed(position: number): void {
     const shorten = (outcome: KeptOutcome): KeptOutcome => {

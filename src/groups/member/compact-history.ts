@@ -18,7 +18,7 @@ const MESSAGES: Readonly<Record<CompactionFailure, string>> = {
   timeout: "the compaction did not finish before the deadline: call it again with a higher `timeoutMs`",
 };
 
-type Member = Pick<GroupMember, "raftNode" | "reads" | "sendSoon" | "failure" | "offline">;
+type Member = Pick<GroupMember, "raftNode" | "reads" | "sendSoon" | "failure" | "offline" | "beforeCompaction">;
 
 export interface CompactionOptions {
   readonly force: boolean;
@@ -42,6 +42,8 @@ export async function compactHistory(
   if (!isCurrent || raftNode === undefined) throw member.failure ?? offline(member, member.offline.reason);
   const limit = { timeoutMs: Math.max(1, endMs - clock.monotonicMs()), signal: options.signal };
   const isDone = await tryWithin(context.env, limit, async (signal) => {
+    // The snapshot needs the other half.
+    await member.beforeCompaction?.(limit.timeoutMs / 2, signal);
     await orAborted(new Compaction(member, context, raftNode, signal).run(options.force), signal);
     return true;
   });

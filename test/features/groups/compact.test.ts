@@ -94,6 +94,18 @@ scenario("a member that is behind catches up before it compacts", async (nodes) 
   ok(!holdsEmail(cyd.disk));
 });
 
+scenario("compacting keeps no result of a state machine's command", async (nodes) => {
+  const take = ({ users }: State, id: number) => [users.get(id), users.delete(id)];
+  const register = ({ users }: State, email: string) => void users.set(0, email);
+  const machine = defineMachine("house", { state, commands: { register, take } });
+  const disk = diskOf(nodes, "ada");
+  const group = (await nodes.start("ada", { disk })).groups.join("house", { machine, expect: 1 });
+  await group.execute({ register: EMAIL });
+  deepEqual((await group.execute({ take: 0 })).result, [EMAIL, true]);
+  await group.compact();
+  ok(!holdsEmail(disk));
+});
+
 scenario("a group of collections forgets a deleted key", async (nodes) => {
   const disk = diskOf(nodes, "ada");
   const group = (await nodes.start("ada", { disk })).collections.join("shop", { expect: 1 });
