@@ -110,6 +110,8 @@ export type CollectionsInvariantName =
   | "stocks"
   /** A watcher's events add up to the collection, however slowly it reads. */
   | "watched-changes"
+  /** Once `compact()` has resolved, no file of that member has a value that was removed before the call. */
+  | "erasure"
   /** Calls fail only because of faults. */
   | "unexplained-failure";
 

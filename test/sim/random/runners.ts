@@ -10,6 +10,7 @@ const RUNNERS = new Map<string, run.SeedRunner>([
   ["nodes", run.runSeedNodes()],
   ["collections", run.runSeedCollections],
   ["histories", run.runSeedHistories],
+  ["erasure", run.runSeedErasure],
   ["sqlite", run.runSeedSqlite],
   ["sqlite-mixed", run.runSeedSqliteMixed],
   ["jobs", run.runSeedJobs],

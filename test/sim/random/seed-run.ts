@@ -6,6 +6,7 @@ import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { coreTimelineOf } from "./core-timeline.ts";
+import { runErasure } from "./erasure/index.ts";
 import { releasedImage, runFleet } from "./fleet/index.ts";
 import { runGateway } from "./gateway/index.ts";
 import { runGossip } from "./gossip/index.ts";
@@ -142,6 +143,11 @@ export const runSeedFleet: SeedRunner = async (seed, keepTrace) => {
 /** A fleet run in which pods switch between today's code and 0.5.0. It needs the git history. */
 export const runSeedFleetMixed: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runFleet(seed, { keepTrace, release: await releasedImage() })), core: undefined };
+};
+
+/** Searches the disks for removed values after `compact()`. It is not a part of `runSeed`. */
+export const runSeedErasure: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runErasure(seed, { keepTrace })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */
