@@ -1,6 +1,7 @@
 import { type Env, tryWithin } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
+import { hiddenQueuesOf } from "./outbox/report-name.ts";
 import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
 import { type JobPage, jobItem, jobItems, SCHEDULES, scheduleItems } from "./queue/raw-job-items.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
@@ -85,11 +86,12 @@ function jobsOf(queue: QueueCollection, id: string | undefined, page: JobPage | 
 
 function listOf(state: CollectionsState): Content {
   const items: Content["items"][number][] = [];
+  const hidden = hiddenQueuesOf(state);
   for (const { name, kind, size, changedAt } of state.all) {
     if (items.length === ITEMS_MAX) break;
-    items.push({ key: name, position: changedAt, kind: KINDS[kind].name, size });
+    if (!hidden.has(name)) items.push({ key: name, position: changedAt, kind: KINDS[kind].name, size });
   }
-  return { kind: "collections", position: state.position, size: state.count, items };
+  return { kind: "collections", position: state.position, size: state.count - hidden.size, items };
 }
 
 function positionOf(state: CollectionsState, name: string, key: string | undefined): number {

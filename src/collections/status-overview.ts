@@ -1,5 +1,6 @@
 import type { PeerId } from "../identity/index.ts";
 import type { GatewayNumbers, SessionNumbers } from "./gateway-monitoring.ts";
+import { hiddenQueuesOf } from "./outbox/report-name.ts";
 import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
@@ -65,7 +66,10 @@ export function overviewOf(
   const largest = new Ranking<Collection>(listedMax, (a, b) => b.size - a.size);
   const locks = new Ranking<LockNumbers>(listedMax, (a, b) => b.waiting - a.waiting || a.token - b.token);
   let lockCount = 0;
+  const hidden = hiddenQueuesOf(state);
+  const queues = [...state.queues.values()].filter(({ name }) => !hidden.has(name));
   for (const collection of state.all) {
+    if (hidden.has(collection.name)) continue;
     largest.add(collection);
     if (!(collection instanceof LockCollection)) continue;
     lockCount += collection.size;
@@ -74,21 +78,26 @@ export function overviewOf(
   return {
     bytes: state.bytes,
     bytesMax,
-    count: state.count,
+    count: state.count - hidden.size,
     listed: largest.first.map(({ name, kind, size }) => ({ name, kind: KINDS[kind].name, entries: size })),
     lockCount,
     locks: locks.first,
     waiting: state.lockWaiters,
-    ...(state.queues.size > 0 && { queueCount: state.queues.size, queues: firstQueues(state, listedMax, wallMs) }),
+    ...(queues.length > 0 && { queueCount: queues.length, queues: firstQueues(state, queues, listedMax, wallMs) }),
   };
 }
 
-function firstQueues(state: CollectionsState, max: number, wallMs: number): readonly QueueNumbers[] {
+function firstQueues(
+  state: CollectionsState,
+  queues: readonly QueueCollection[],
+  max: number,
+  wallMs: number,
+): readonly QueueNumbers[] {
   const ranking = new Ranking<QueueCollection>(
     max,
     (a, b) => Number(lacksWorker(state, b)) - Number(lacksWorker(state, a)) || b.size - a.size,
   );
-  for (const queue of state.queues.values()) ranking.add(queue);
+  for (const queue of queues) ranking.add(queue);
   return ranking.first.map((queue) => queueNumbers(state, queue.name, wallMs));
 }
 

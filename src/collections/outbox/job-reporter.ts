@@ -1,0 +1,134 @@
+import { backoffMs, MosaikError, tryWithin } from "../../env/index.ts";
+import type { AnyMachine, Group, GroupInternals } from "../../groups/index.ts";
+import type { QueueParts } from "../queue/options.ts";
+import type { Job, JobFailure } from "../queue/types.ts";
+import { Warnings } from "../queue/warnings.ts";
+import { JOB_BACKOFF, type JobRecord } from "../state/queue/index.ts";
+import { textOf } from "../values.ts";
+import { markOf, type ReportProgress, type ReportQueue } from "./report-queue.ts";
+
+/** How a job has ended. `failure.reason` can also be `deleted`. A cancelled or deleted job may still have had its effect. */
+export type EndedJob<Value, Result> = Readonly<
+  { id: string; value: Value } & ({ ok: true; result: Result } | { ok: false; failure: JobFailure })
+>;
+
+export type Report = Job<Uint8Array, void, ReportProgress>;
+
+export interface JobReporterOptions extends GroupInternals {
+  readonly from: Group<AnyMachine>;
+  readonly queue: ReportQueue;
+  /** The job queue as this process has defined it. */
+  readonly parts: QueueParts;
+  readonly onEnd: (job: EndedJob<unknown, unknown>) => unknown;
+}
+
+const RETRY_MS = 1_000;
+/** How long a report waits for this member of the state machine's group, before another member gets its turn. */
+const WAIT_MS = 5_000;
+/** Only a safety net, because `ReportWatcher` wakes the report. */
+const RECHECK_MS = 86_400_000;
+const ERROR_CHARACTERS_MAX = 500;
+const DELETED: JobFailure = { reason: "deleted", data: undefined, message: "the job was deleted", stack: undefined };
+
+/** These pass, or the group reports them itself. */
+const UNAVAILABLE = [
+  "group-offline",
+  "outcome-unknown",
+  "result-unavailable",
+  "overloaded",
+  "closed",
+  "machine-failed",
+] as const;
+/** These can end without a restart, and a try is cheap, whereas a command that throws costs a rebuild of the state. */
+const REFUSED = ["group-full", "command-unsupported", "not-allowed"] as const;
+const REFUSED_BACKOFF = { firstMs: RETRY_MS, maxMs: 10_000 } as const;
+
+/** Runs reports: it turns the end of a job into a command. A report never fails, because retention could then drop its job. */
+export class JobReporter {
+  readonly #options: JobReporterOptions;
+  readonly #warnings: Warnings;
+
+  constructor(options: JobReporterOptions) {
+    this.#options = options;
+    this.#warnings = new Warnings(options.env.clock, options.logger);
+  }
+
+  /** @param stop - aborts when the relay closes */
+  async run(report: Report, stop: AbortSignal): Promise<void> {
+    const { queue } = this.#options;
+    const { id, progress } = report;
+    // Deleting a job whose end was sent is no new end.
+    if (progress?.isSent && queue.job(id) === undefined) return;
+    const seen = markOf(queue.job(id));
+    // The job was retried or replaced, or its id was used again.
+    if (progress?.mark !== seen && (progress !== undefined || seen === "open")) await report.save({ mark: seen });
+    if (seen === "open") throw report.postpone(RECHECK_MS);
+    if (report.progress?.isSent) return this.#keepForRetry(report, seen);
+    await this.#untilOnline(report, stop);
+    const job = queue.job(id);
+    if (markOf(job) !== seen) throw report.postpone(0);
+    await this.#send(report, job);
+    if (job === undefined || job.state === "done") return;
+    await report.save({ mark: seen, isSent: true });
+    return this.#keepForRetry(report, seen);
+  }
+
+  /** Waiting here keeps a backlog of reports from filling the queue's log with postponements during an outage. */
+  async #untilOnline(report: Report, stop: AbortSignal): Promise<void> {
+    const { from, env } = this.#options;
+    const isOnline = (): boolean => from.state === "online";
+    if (isOnline()) return;
+    await tryWithin(env, { timeoutMs: WAIT_MS, signal: stop }, (signal) => from.when.online({ signal })).catch(
+      () => {},
+    );
+    if (!isOnline()) throw report.postpone(RETRY_MS);
+  }
+
+  /** @throws the report's postponement */
+  async #send(report: Report, job: JobRecord | undefined): Promise<void> {
+    const { from, queue, onEnd, env } = this.#options;
+    const { id, signal } = report;
+    const fields = { group: from.name, queue: queue.jobs.name, id };
+    let command: unknown;
+    try {
+      command = onEnd(this.#endOf(report));
+      if (command !== undefined) await from.execute(command as never, { signal, timeoutMs: 2 * WAIT_MS });
+    } catch (cause) {
+      if (signal.aborted || (command !== undefined && MosaikError.is(cause, ...UNAVAILABLE)))
+        throw report.postpone(RETRY_MS);
+      if (command !== undefined && MosaikError.is(cause, "command-rejected"))
+        return this.#warnings.warn({ ...fields, reason: cause.details.reason }, "the command of `onEnd` was rejected");
+      this.#warnings.warn({ ...fields, cause }, "`onEnd` or its command has failed, and will be retried");
+      const failures = (report.progress?.failures ?? 0) + 1;
+      await report.save({ mark: markOf(job), error: errorTextOf(cause), failures });
+      const backoff = MosaikError.is(cause, ...REFUSED) ? REFUSED_BACKOFF : JOB_BACKOFF;
+      throw report.postpone(backoffMs(failures, backoff, env.random));
+    }
+  }
+
+  /** @throws what the queue's `codec` throws */
+  #endOf({ id, value }: Report): EndedJob<unknown, unknown> {
+    const { queue, parts } = this.#options;
+    const job = queue.jobs.get(id);
+    if (job === undefined) return { id, value: parts.values.decode(textOf(value)), ok: false, failure: DELETED };
+    if (job.state === "done") return { id, value: job.value, ok: true, result: job.result };
+    return { id, value: job.value, ok: false, failure: job.failure as JobFailure };
+  }
+
+  /** Keeps the report for as long as retention would keep its job. They then go together, so no `retry` comes in between. */
+  async #keepForRetry(report: Report, mark: string): Promise<void> {
+    const { queue, env } = this.#options;
+    const { id } = report;
+    const leftMs = (queue.job(id)?.wakeAtMs ?? 0) - env.clock.wallMs();
+    if (leftMs > 0) throw report.postpone(Math.max(RETRY_MS, leftMs));
+    await report.finish((on) => {
+      if (markOf(queue.job(id)) !== mark) throw report.postpone(0);
+      if (queue.mayDrop(id)) on(queue.jobs).delete(id);
+    });
+  }
+}
+
+function errorTextOf(error: unknown): string {
+  const cause = MosaikError.is(error, "command-failed") ? (error.cause ?? error) : error;
+  return (cause instanceof Error ? cause.message : String(cause)).slice(0, ERROR_CHARACTERS_MAX).toWellFormed();
+}
