@@ -167,7 +167,23 @@ export type ScalingInvariantName =
   /** A job that succeeded never runs again, and every job ends as `done`. */
   | "jobs-survive-close";
 
+/** Names of the invariants of workflows. */
+export type WorkflowInvariantName =
+  /** Every order reaches one final state, and keeps it. */
+  | "order-ends"
+  /** A timer that stays set fires exactly once in each history. */
+  | "timer-fires-once"
+  /** No timer fires before its time by the group's clock, so a timer that was replaced with a later one does not fire either. */
+  | "timer-not-early"
+  /** No timer fires after it was cancelled, or if the command that set it was rejected. */
+  | "timer-cancelled"
+  /** The end of every job reaches the state machine, and no report names an outcome that the job did not have. */
+  | "job-reported"
+  /** The payment provider gets one key for each charge and refund, even across a restore, and its books match the orders. */
+  | "paid-once";
+
 type OwnInvariantName =
+  | WorkflowInvariantName
   | ScalingInvariantName
   | JobInvariantName
   | StreamInvariantName

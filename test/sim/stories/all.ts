@@ -7,6 +7,7 @@ import "./initial-members.ts";
 import "./formation.ts";
 import "./mdns.ts";
 import "./operators.ts";
+import "./orders/story.ts";
 import "./outbox.ts";
 import "./partitions.ts";
 import "./reach.ts";
