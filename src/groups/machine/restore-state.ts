@@ -1,5 +1,6 @@
 import { badOption, kindOf } from "../../env/index.ts";
 import { migrate, type StateMigration } from "./migrations.ts";
+import { recordLike } from "./plain/bare-records.ts";
 import { builderOf, isPlainSnapshot } from "./plain/plain-chunks.ts";
 import { kindOf as plainKindOf } from "./plain/plain-kinds.ts";
 import type { RestoreReport } from "./runtime.ts";
@@ -80,7 +81,7 @@ function withFields(state: object, added: readonly string[], initial: object): o
     const at = entries.findIndex(([key]) => rankOf(key) > rankOf(field));
     entries.splice(at < 0 ? entries.length : at, 0, [field, (initial as Record<string, unknown>)[field]]);
   }
-  return Object.fromEntries(entries);
+  return recordLike(state, entries);
 }
 
 function undecidedText(missing: readonly string[]): string {

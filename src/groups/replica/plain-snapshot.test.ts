@@ -6,7 +6,7 @@ import fc from "../../../test/support/property.ts";
 import { SEEDS } from "../../../test/support/seeds.ts";
 import { type Random, SeededRandom } from "../../env/index.ts";
 import { SessionTable } from "../log/session-table.ts";
-import { plainChunks } from "../machine/plain/plain-chunks.ts";
+import { comparedChunks, plainChunks } from "../machine/plain/plain-chunks.ts";
 import { encodeSnapshot, type StateReading } from "./snapshot-format.ts";
 
 function encode(chunks: Iterable<unknown>, reading?: StateReading, format = 2): Buffer {
@@ -69,9 +69,14 @@ function overwrite(value: unknown): void {
 }
 
 describe("the snapshot of a plain state", () => {
-  it("has the bytes that 0.8.0 writes", () => {
+  it("has the bytes that 0.8.0 writes, apart from the places of objects without a prototype", () => {
     const hash = createHash("sha256");
-    for (let seed = 1; seed <= 100; seed++) hash.update(encode(plainChunks(randomState(seed)), COPYING));
+    for (let seed = 1; seed <= 100; seed++) {
+      const state = randomState(seed);
+      const bytes = encode(comparedChunks(state), COPYING);
+      hash.update(bytes);
+      ok(encode(plainChunks(structuredClone(state))).equals(bytes));
+    }
     equal(hash.digest("hex"), "df6598f823142f59452ef49796d7bb6c7a1654ded4b3f3d3d661aa35ca779050");
   });
 
