@@ -36,7 +36,10 @@ class Counter implements ClassMachine<Command, Query, number, number> {
     return result;
   }
 
-  /** Gets the commands of one `executeMany`. It returns a `Rejection` instead of throwing it, because the other commands still apply. */
+  /**
+   * Gets the commands of one `executeMany`, or with `batchAcrossCalls` those of several calls, which is Rust's default. It returns a `Rejection`
+   * instead of throwing it, because the other commands still apply.
+   */
   applyBatch(commands: readonly Command[]): (number | Rejection)[] {
     return commands.map((command) => this.#add(command));
   }

@@ -2,12 +2,8 @@ import { MosaikError } from "../../env/index.ts";
 import type { MachineRuntime } from "./runtime.ts";
 import type { AnyMachine } from "./types.ts";
 
-/** Methods of the original's trait, and the options that replace them. */
-const RUST_METHODS = {
-  signature: "the option `signature` to `defineStateMachine`",
-  stateSync: "the option `sync` to `defineStateMachine`",
-  leadershipPreference: "the option `leadership` to `join`",
-} as const;
+/** The methods of the Rust trait that only `defineClassMachine` calls. */
+const RUST_METHODS = ["signature", "stateSync", "leadershipPreference"];
 
 /**
  * Checks early that the state machine can create a state, because a member only finds out after opening its store. An
@@ -23,10 +19,10 @@ export function checkFirstState(machine: AnyMachine, runtime: MachineRuntime): r
     const isClass = "~stateMachine" in machine;
     if (snapshot !== undefined && restore === undefined)
       warnings.push("the state machine has `snapshot` but no `restore`, so it takes no snapshots: add `restore`");
-    for (const [method, option] of Object.entries(RUST_METHODS))
+    for (const method of RUST_METHODS)
       if (isClass && runtime.fromClass === undefined && typeof Reflect.get(created as object, method) === "function")
         warnings.push(
-          `the state machine's method \`${method}\` is never called, unlike in Rust: use \`defineClassMachine\`, or pass ${option}`,
+          `the state machine's method \`${method}\` is never called, unlike in Rust: use \`defineClassMachine\`. For an existing group, follow the steps in the doc comment of \`defineStateMachine\``,
         );
     if (machine.state() === (isClass ? created : Reflect.get(created as object, "state"))) {
       const text = "returns the same object each time, so a backup or a command that throws would corrupt the state";

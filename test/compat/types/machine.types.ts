@@ -2,8 +2,9 @@
 
 import { z } from "zod";
 import { Rejection } from "../../../src/env/index.ts";
+import { defineClassMachine } from "../../../src/groups/machine/class-machine.ts";
 import { command, defineMachine } from "../../../src/groups/machine/define.ts";
-import { defineStateMachine } from "../../../src/groups/machine/state-machine.ts";
+import { defineStateMachine, type StateMachine } from "../../../src/groups/machine/state-machine.ts";
 import type {
   AnyMachine,
   Applied,
@@ -200,6 +201,32 @@ defineStateMachine("async-object", {
   // @ts-expect-error replicas cannot wait
   create: () => ({ apply: async (_command: number) => 1, query: () => 0 }),
 });
+
+// ── A class that implements `StateMachine` ──
+class Stairs implements StateMachine<Step, "height", number, number> {
+  #height = 0;
+  apply(step: Step): number {
+    this.#height += step.kind === "up" ? step.by : -1;
+    return this.#height;
+  }
+  applyBatch(steps: readonly Step[]): readonly (number | Rejection)[] {
+    return steps.map((step) => this.apply(step));
+  }
+  query(_question: "height"): number {
+    return this.#height;
+  }
+}
+const FromClass = defineClassMachine("stairs", () => new Stairs(), { batchAcrossCalls: true });
+const FromInterface = defineClassMachine("stairs", (): StateMachine<Step, "height", number, number> => new Stairs());
+export async function implementsInterface(stairs: Handle<typeof FromClass>): Promise<void> {
+  same<typeof FromInterface, typeof FromClass>(true);
+  same<CommandOf<typeof FromClass>, Step>(true);
+  same<QueryOf<typeof FromClass>, "height">(true);
+  const one = await stairs.execute({ kind: "up", by: 2 });
+  same<typeof one.result, number>(true);
+  // @ts-expect-error not a step
+  await stairs.execute({ kind: "left" });
+}
 
 // ── What a member applied ──
 export function onApplied(entry: Applied<typeof Counter>, step: Applied<typeof Steps>): void {
