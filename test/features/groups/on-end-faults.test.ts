@@ -50,6 +50,7 @@ scenario("a failing `onEnd` or command is a problem that holds up no other end, 
   deepEqual(await app.ends(130_000), ["fine: paid"]);
   ok(loggersOf(nodes, /will be retried/).length <= 7);
   app = await start("ada", { queue: KEEP_NO_DONE });
+  await Promise.all([app.orders.when.online(), app.jobs.when.online()]);
   deepEqual(await app.ends(), ["fine: paid", "throws: paid"]);
   await expectResolved(nodes, "ada", "on-end-failed", 100);
 });
@@ -96,6 +97,7 @@ scenario("`onEnd` gets values through the queue's codec, without its schema", as
   await app.charges.clear();
   await expectProblem(nodes, "ada", "on-end-failed", /JSON/);
   app = await start("ada", { queue: { codec, schema: z.string().min(5) } });
+  await Promise.all([app.orders.when.online(), app.jobs.when.online()]);
   deepEqual([...(await app.ends())].sort(), [": deleted", "é: deleted"]);
 });
 
