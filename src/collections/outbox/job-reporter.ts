@@ -73,7 +73,7 @@ export class JobReporter {
     return this.#keepForRetry(report, seen);
   }
 
-  /** Waiting here keeps a backlog of reports from filling the queue's log with postponements during an outage. */
+  /** Unlike the wait inside `execute`, this one can end as soon as the relay closes, because no command is in flight. */
   async #untilOnline(report: Report, stop: AbortSignal): Promise<void> {
     const { from, env } = this.#options;
     const isOnline = (): boolean => from.state === "online";
