@@ -22,9 +22,15 @@ export class FileRemover {
   readonly #paths = new Set<string>();
   /** The last sweep. Sweeps run one after the other. */
   #sweeping: Promise<unknown> = Promise.resolve();
+  #pendingSweeps = 0;
 
   constructor(files: FileSystem) {
     this.#files = files;
+  }
+
+  /** True while a sweep is queued or running. */
+  get isBusy(): boolean {
+    return this.#pendingSweeps > 0;
   }
 
   /**
@@ -76,7 +82,8 @@ export class FileRemover {
   }
 
   #enqueueRemoval(path?: string): Promise<SweepResult> {
-    const sweep = this.#sweeping.then(() => this.#removeAll(path));
+    this.#pendingSweeps++;
+    const sweep = this.#sweeping.then(() => this.#removeAll(path)).finally(() => this.#pendingSweeps--);
     this.#sweeping = sweep.catch(() => undefined);
     return sweep;
   }

@@ -94,7 +94,7 @@ export class FileStorage implements Storage {
   constructor(opened: OpenedStore) {
     this.#options = opened;
     this.#parts = opened.parts;
-    this.#writes = new WriteQueue(opened.parts, (bytes, free) => this.#isReserved(bytes, free));
+    this.#writes = new WriteQueue(opened.parts, this.#isReserved.bind(this));
     this.predecessor = opened.predecessor;
     this.lossMark = opened.lossMark;
   }
@@ -352,7 +352,7 @@ export class FileStorage implements Storage {
     await this.#untilReadsEnd();
     try {
       this.#parts = await this.#options.reopen(this.#parts, writes.durable, (name) => this.#isIncomingSnapshot(name));
-      this.#writes = new WriteQueue(this.#parts, (bytes, free) => this.#isReserved(bytes, free));
+      this.#writes = new WriteQueue(this.#parts, this.#isReserved.bind(this));
     } catch (cause) {
       // Write the marker even if the store is closing, because it is the only way for the next `open` to detect the
       // missing data.
@@ -365,9 +365,10 @@ export class FileStorage implements Storage {
 
   /**
    * True if a new segment would take the space of an unfinished snapshot, or of the next one. Only a snapshot can shorten the log, so the disk would
-   * stay full. Nothing is reserved for the next one if it does not fit anyway, or would free nothing.
+   * stay full. Nothing is reserved for the next one if it would free nothing, or does not fit anyway. That is known only once no more space is about
+   * to be freed.
    */
-  #isReserved(bytes: number, freeBytes: number): boolean {
+  #isReserved(bytes: number, freeBytes: number, isFreeing: boolean): boolean {
     const { keptBytes, snapshot } = this.#view;
     // A first snapshot may be as large as the log.
     const expected = SNAPSHOT_GROWTH * (snapshot?.bytes ?? keptBytes);
@@ -376,9 +377,9 @@ export class FileStorage implements Storage {
       return (
         left < [...this.#incoming.values()].reduce((sum, file) => sum + (file?.missingBytes(expected) ?? expected), 0)
       );
+    if (snapshot === undefined || keptBytes < bytes || left >= expected) return false;
     // The state may have outgrown the last snapshot.
-    const fits = snapshot !== undefined && Math.max(snapshot.bytes, SNAPSHOT_GROWTH * this.#rejectedBytes) <= freeBytes;
-    return fits && keptBytes >= bytes && left < expected;
+    return isFreeing || Math.max(snapshot.bytes, SNAPSHOT_GROWTH * this.#rejectedBytes) <= freeBytes;
   }
 
   #isIncomingSnapshot(name: string): boolean {
@@ -388,6 +389,8 @@ export class FileStorage implements Storage {
   #makeSnapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
     let isOver = false;
     let offeredBytes = 0;
+    // A rejection then does not show that the snapshot is too large.
+    const isEarly = this.#writes.isFreeingSpace;
     let namedBy: WriteQueue | undefined;
     /** A failed write may have left the snapshot's name in the log. Reopening the store removes it. */
     const isNamed = (): boolean => namedBy === this.#writes && namedBy.failure !== undefined;
@@ -411,7 +414,7 @@ export class FileStorage implements Storage {
       try {
         return await this.#translateErrors(work);
       } catch (cause) {
-        if (MosaikError.is(cause, "storage-full")) this.#rejectedBytes = offeredBytes;
+        if (MosaikError.is(cause, "storage-full") && !isEarly) this.#rejectedBytes = offeredBytes;
         await discard().catch(() => undefined);
         throw cause;
       }

@@ -134,8 +134,8 @@ export class SnapshotFileWriter {
    * @param isNamed - true if the log may name the file, which then stays
    */
   async discard(isNamed = false): Promise<void> {
-    await this.#file.close().catch(() => undefined);
-    if (!isNamed) await this.#options.remover.remove(this.#file.path);
+    if (isNamed) await this.#file.close().catch(() => undefined);
+    else await this.#options.remover.remove(this.#file.path, this.#file);
   }
 
   async #writeChunk(): Promise<void> {

@@ -34,6 +34,9 @@ export interface DurableState {
   readonly end: LogEnd;
 }
 
+/** True if a segment of this size would take space that a snapshot needs. @param isFreeing - `freeBytes` is about to grow */
+type IsReserved = (bytes: number, freeBytes: number, isFreeing: boolean) => boolean;
+
 /** The parts of a store that writes use. */
 export interface WriteParts {
   readonly env: Env;
@@ -61,7 +64,7 @@ export class WriteQueue {
   readonly #log: SegmentLog;
   readonly #segmentSpace: SegmentWritePlanner;
   readonly #view: StoreView;
-  readonly #isReserved: (bytes: number, freeBytes: number) => boolean;
+  readonly #isReserved: IsReserved;
   /** Writes that wait for disk space. */
   #waiting: Request[] = [];
   /** Admitted writes that wait for the disk. */
@@ -82,8 +85,7 @@ export class WriteQueue {
   /** See `Storage.spareBytes`. Measured before each new segment. */
   spareBytes: number | undefined;
 
-  /** @param isReserved - true if a segment of this size would take space that a snapshot needs */
-  constructor(parts: WriteParts, isReserved: (bytes: number, freeBytes: number) => boolean) {
+  constructor(parts: WriteParts, isReserved: IsReserved) {
     this.#options = parts;
     this.#isReserved = isReserved;
     this.spareBytes = parts.freeBytes;
@@ -101,6 +103,14 @@ export class WriteQueue {
   get durable(): DurableState {
     const firstUndone = this.#batch[0] ?? this.#queue[0];
     return this.#durable ?? { marks: firstUndone?.marksBefore ?? this.#view.marks, end: this.#log.end };
+  }
+
+  /** True while disk space is about to be freed: the log is not pruned up to the snapshot yet, or a deletion is pending. */
+  get isFreeingSpace(): boolean {
+    const { boundary, snapshot } = this.#view.marks;
+    if (this.#options.remover.isBusy || boundary.index < (snapshot?.index ?? 0)) return true;
+    const deletes = ({ neededFrom, obsolete }: Change): boolean => neededFrom !== undefined || obsolete !== undefined;
+    return this.#batch.some(deletes) || this.#queue.some(deletes);
   }
 
   /** Resolves when the write is durable. `plan` runs once all earlier writes are admitted, and may run more than once. */
@@ -200,9 +210,10 @@ export class WriteQueue {
 
   async #allocateSegment(cost: number): Promise<void> {
     const { env, files, folder } = this.#options;
+    const wasFreeing = this.isFreeingSpace;
     const free = await files.freeBytes(folder);
     const bytes = this.#segmentSpace.nextBytes(cost, this.#view.keptBytes, free);
-    const isReserved = free !== undefined && this.#isReserved(bytes, free);
+    const isReserved = free !== undefined && this.#isReserved(bytes, free, wasFreeing || this.isFreeingSpace);
     const refused = isReserved ? reservedError(folder) : await this.#log.prepareNext(bytes);
     if (refused === undefined) this.#segmentSpace.onNextReady(bytes);
     else this.#fullAtUs = env.clock.monotonicUs();

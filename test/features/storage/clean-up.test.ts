@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 import { fileStorageFactory } from "../../../src/storage/file/data-directory.ts";
@@ -89,5 +89,32 @@ test("a pruned segment is deleted although the entries that stay were not in a f
   await store.deleteObsoleteFiles?.();
   equal(count("log"), 1);
   deepEqual([...((await store.get(2))?.data ?? [])], [2]);
+  await store.close();
+});
+
+test("the log leaves a snapshot the space that a pending deletion is about to free", async () => {
+  const { disk, store, release } = await storeWithHeldDeletions();
+  const append = (): Promise<unknown> =>
+    store.append([{ index: store.last.index + 1, term: 1, kind: 1, data: new Uint8Array(4_000) }]);
+  const save = async (): Promise<void> => {
+    const writer = await store.createSnapshot({ ...store.last, configuration: new Uint8Array(0) });
+    await writer.write(new Uint8Array(200_000));
+    await writer.save();
+  };
+  for (let round = 0; round < 2; round++) {
+    for (let i = 0; i < 20; i++) await append();
+    await save();
+  }
+  // The next snapshot fits only once the first one is gone.
+  disk.setSpare(150_000);
+  const before = disk.usedBytes;
+  await rejects(
+    async () => {
+      while (disk.usedBytes === before) await append();
+    },
+    { code: "storage-full" },
+  );
+  equal(disk.usedBytes, before);
+  release();
   await store.close();
 });
