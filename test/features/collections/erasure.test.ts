@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { type CollectionGroup, definePriorityQueue } from "../../../src/index.ts";
 import { Nodes, scenario } from "../../support/groups/nodes.ts";
 import { ROLES } from "../../support/groups/roles-kit.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 import { EMAIL, type Member, pushAndPop, start, Waiting, warned } from "./erasure-kit.ts";
 import { three, withoutAnswers } from "./members.ts";
 
@@ -71,7 +72,7 @@ scenario("a caller that was cut off confirms when it returns", async (nodes) => 
 });
 
 test("the item of a dead caller stays for ten minutes, and compacting warns of it within its timeout", async () => {
-  const nodes = new Nodes(1, { virtualMsMax: 700_000 });
+  const nodes = new Nodes(FIRST_SEED, { virtualMsMax: 700_000 });
   await nodes.world.run(async () => {
     const [ada, bob] = await pair(nodes);
     await pushAndPop(bob);
