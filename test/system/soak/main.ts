@@ -3,8 +3,8 @@
  * npm run soak -- --service --check FILE [--json]
  *
  * Runs a whole service from the pack, under load and with constant live data, and exits with 1 if a process grows beyond the bounds of `verdict.ts`,
- * or if a graceful restart loses a request. `member-0`, the client and the backup command run throughout, while the other two members restart, and
- * observers come and go.
+ * if a graceful restart loses a request, or if a timer or a job's outcome is lost. `member-0`, the client and the backup command run throughout,
+ * while the other two members restart, and observers come and go.
  *
  * Each sample is written to FILE as it is taken, and `--check` computes the verdict of such a file, even during the run. SIGUSR2 makes a process write
  * a heap snapshot, which raises its RSS. Snapshots and logs are in the run's folder, which is deleted only if the run passes.

@@ -17,6 +17,8 @@ export interface Details {
   readonly logEntries?: Readonly<Record<string, number>>;
   /** The live data in a member's collections and database. */
   readonly dataBytes?: number;
+  /** The timers that have fired, and the ends of their jobs that `onEnd` has reported. `failed` counts those that are overdue. */
+  readonly reminders?: Readonly<Record<"timers" | "outcomes", Counts>>;
   /** The client's requests since the start, by operation. */
   readonly requests?: Readonly<Record<string, Counts>>;
   /** How many of the failed requests overlapped a graceful restart, and no crash. */

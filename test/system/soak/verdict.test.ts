@@ -90,3 +90,13 @@ test("a request that a graceful restart has lost fails", () => {
     ["graceful restarts lost 1 of the client's requests: see client.log"],
   );
 });
+
+test("timers and outcomes fail if they stop, or if one of them is overdue", () => {
+  const reminding = (seconds: number) => ({
+    reminders: { timers: { ok: Math.min(seconds, 500), failed: 0 }, outcomes: { ok: seconds, failed: 1 } },
+  });
+  deepEqual(problemsOf(reminding), [
+    "timers: none succeeded in the second half",
+    "outcomes: 1 never reached the state machine",
+  ]);
+});

@@ -24,7 +24,7 @@ export interface Comparison {
 
 export interface Verdict {
   readonly comparisons: readonly Comparison[];
-  /** Requests and events of the whole run. */
+  /** Requests, reminders and events of the whole run. */
   readonly counts: Readonly<Record<string, Counts>>;
   /** How often the busiest log was shorter than in the previous sample. */
   readonly compactions: number;
@@ -61,6 +61,10 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
   const [halfway, counts] = [countsAfter(quarter(2)), countsAfter(samples)];
   for (const [name, { ok }] of Object.entries(counts))
     if (ok === halfway[name]?.ok) problems.push(`${name}: none succeeded in the second half`);
+  for (const name of ["timers", "outcomes"]) {
+    const overdue = counts[name]?.failed ?? 0;
+    if (overdue > 0) problems.push(`${name}: ${overdue} never reached the state machine`);
+  }
   const lost = samplesOf("client", samples).at(-1)?.lostRequests ?? 0;
   if (lost > 0) problems.push(`graceful restarts lost ${lost} of the client's requests: see client.log`);
   const lengths = samplesOf("member-0", samples).map(({ logEntries }) => logEntries?.["reports"] ?? 0);
@@ -97,5 +101,6 @@ function samplesOf(process: string, samples: readonly Sample[]): ProcessSample[]
 }
 
 function countsAfter(samples: readonly Sample[]): Record<string, Counts> {
-  return { ...samplesOf("client", samples).at(-1)?.requests, ...samples.at(-1)?.events };
+  const { reminders } = samplesOf("member-0", samples).at(-1) ?? {};
+  return { ...samplesOf("client", samples).at(-1)?.requests, ...reminders, ...samples.at(-1)?.events };
 }

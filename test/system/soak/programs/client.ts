@@ -69,13 +69,14 @@ async function useNewClient({ name }: Customer): Promise<void> {
 
 /** Each operation, and how often it occurs in 200 requests. */
 const OPERATIONS = {
-  items: [70, (customer) => send(customer, "/items")],
+  items: [69, (customer) => send(customer, "/items")],
   orders: [10, (customer) => send(customer, "/orders")],
   order: [8, (customer) => send(customer, "/orders", { item: pick(["coffee", "cocoa"]) })],
   // A login replaces the customer's previous session.
   login: [4, (customer) => send(customer, "/login", { name: customer.name })],
   events: [2, openEvents],
   view: [24, (customer) => send(customer, "/view")],
+  reminder: [1, (customer) => send(customer, "/reminder")],
   quote: [24, (customer) => send(customer, "/quote")],
   click: [24, (customer) => send(customer, "/click")],
   setting: [2, (customer) => send(customer, "/setting")],

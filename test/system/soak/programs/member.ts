@@ -1,13 +1,13 @@
-// One process of the service: examples/stock with a state machine, RPC, a stream, a gateway and a busy and a quiet group.
+// One process of the service: examples/stock with a state machine and its timers and jobs, RPC, a stream, a gateway and a busy and a quiet group.
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineMap, defineQueue, Network } from "mosaik";
+import { defineMap, defineQueue, deliverJobs, Network } from "mosaik";
 import { gateway } from "mosaik/gateway";
 import { closeServer } from "mosaik/http";
 import { openDatabase } from "mosaik/sqlite";
 import { buildApp } from "../../../../examples/stock/app.ts";
 import { openShop } from "../../../../examples/stock/shop.ts";
-import { Carts, Checkouts, Clicks, GATEWAY_TOKEN, Quotes, Settings, Views } from "./definitions.ts";
+import { Carts, Checkouts, Clicks, GATEWAY_TOKEN, Quotes, Reminders, Settings, Views } from "./definitions.ts";
 import { addToSamples } from "./probe.ts";
 
 const ORDERS_KEPT = 200;
@@ -26,7 +26,8 @@ const shop = openShop(network, { ship: async () => {} });
 const app = await buildApp(network, shop, { cookieSecret: "soak".repeat(8), requestsPerMinute: 1e9 });
 
 const db = openDatabase(network, "stock");
-const shipments = network.collections.join("shop").collection(defineQueue("shipments"));
+const jobs = network.collections.join("shop");
+const shipments = jobs.collection(defineQueue("shipments"));
 const views = network.groups.join("views", { machine: Views });
 const carts = network.collections.join("carts");
 const settings = network.collections.join("settings").collection(Settings);
@@ -35,11 +36,14 @@ const quotes = network.services.connect(Quotes);
 const clicks = network.streams.produce(Clicks);
 const clicked = network.streams.consume(Clicks);
 network.services.serve(Quotes, (item) => item.length);
+deliverJobs(views, jobs, Reminders, { onEnd: ({ value }) => ({ sent: value }) });
+jobs.collection(Reminders).work(() => {}, { concurrency: 10 });
 
 app.get("/view", async ({ session: { customer = "" } }) => {
   await views.execute({ add: customer });
   return (await views.query({ count: customer })).result;
 });
+app.get("/reminder", () => views.execute({ remind: null }).then(() => "set"));
 app.get("/quote", () => quotes.call("cocoa"));
 app.get("/click", ({ id }) => clicks.send(id, { timeoutMs: 10_000 }).then(() => "sent"));
 app.get("/setting", () => settings.set("changed", Date.now()).then(() => "set"));
@@ -66,7 +70,8 @@ async function report(): Promise<void> {
   while (server.listening) await Promise.all([reports.set(0, REPORT).catch(console.error), sleep(REPORT_INTERVAL_MS)]);
 }
 
-addToSamples(() => {
+addToSamples(async () => {
+  const { result: reminders } = await views.query("reminders", { consistency: "weak" });
   const groups = network.inspect().groups as InspectedGroup[];
   const sizes = network.metrics().matchAll(/^mosaik_(?:group_collections|database_used)_bytes\S* (\d+)/gm);
   return {
@@ -74,6 +79,7 @@ addToSamples(() => {
       groups.map(({ name, raft }) => [name, raft ? raft.last.index - raft.base.index : 0]),
     ),
     dataBytes: [...sizes].reduce((sum, [, bytes]) => sum + Number(bytes), 0),
+    reminders,
   };
 });
 

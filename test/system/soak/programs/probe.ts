@@ -6,10 +6,10 @@ import { isMainThread } from "node:worker_threads";
 import { gc } from "../../../support/gc.ts";
 import type { Details, Phase, Usage } from "../sample.ts";
 
-let details = (): Details => ({});
+let details = (): Details | Promise<Details> => ({});
 let enterPhase = (_phase: Phase): void => {};
 
-export function addToSamples(source: () => Details): void {
+export function addToSamples(source: typeof details): void {
   details = source;
 }
 
@@ -26,7 +26,7 @@ async function measure(): Promise<Usage & Details> {
   const code = getHeapCodeStatistics();
   const heapBytes = heapUsed - code.code_and_metadata_size - code.bytecode_and_metadata_size;
   const descriptors = readdirSync("/dev/fd").length;
-  return { heapBytes, bufferBytes: arrayBuffers, rssBytes: rss, descriptors, ...details() };
+  return { heapBytes, bufferBytes: arrayBuffers, rssBytes: rss, descriptors, ...(await details()) };
 }
 
 if (isMainThread) {
