@@ -15,9 +15,13 @@ export function reportQueueNameOf(sender: string, queue: string): string {
   return PREFIX + digest.digest("hex").slice(0, 16);
 }
 
+export function isReportQueue(name: string): boolean {
+  return name.startsWith(PREFIX);
+}
+
 /** The queues of reports that lists leave out. One without a worker is listed, because the problem `no-worker` names it. */
 export function hiddenQueuesOf(state: CollectionsState): ReadonlySet<string> {
   const hidden = new Set<string>();
-  for (const [name, queue] of state.queues) if (name.startsWith(PREFIX) && !lacksWorker(state, queue)) hidden.add(name);
+  for (const [name, queue] of state.queues) if (isReportQueue(name) && !lacksWorker(state, queue)) hidden.add(name);
   return hidden;
 }

@@ -1,4 +1,5 @@
 import type { Clock, ProblemReporter } from "../../env/index.ts";
+import { isReportQueue } from "../outbox/report-name.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { lagOf, type QueueCollection } from "../state/queue/index.ts";
 import { lacksWorker } from "./queue-stats.ts";
@@ -47,10 +48,7 @@ export class MissingWorkers {
     for (const [name, sinceUs] of this.#sinceUs) {
       if (nowUs - sinceUs < GRACE_US || ++count > REPORTED_MAX) return;
       const text = `jobs have been waiting for over a minute in queue \`${name}\` of group \`${this.#group}\`, which has no worker`;
-      const fix = lagOf(state, queues.get(name) as QueueCollection)
-        ? "start a process that calls `follow` and `work` on it, or `clear()` the queue if it is no longer used"
-        : "start a process that calls `work` on it, or pause the queue";
-      this.#problems.begin("no-worker", name, `${text}: ${fix}`);
+      this.#problems.begin("no-worker", name, `${text}: ${fixOf(state, name)}`);
     }
   }
 
@@ -58,4 +56,12 @@ export class MissingWorkers {
     for (const name of this.#sinceUs.keys()) this.#problems.end("no-worker", name);
     this.#sinceUs.clear();
   }
+}
+
+function fixOf(state: CollectionsState, name: string): string {
+  if (isReportQueue(name))
+    return "call `deliverJobs` with `onEnd` on a member, or delete these reports with `mosaik jobs delete`";
+  return lagOf(state, state.queues.get(name) as QueueCollection)
+    ? "start a process that calls `follow` and `work` on it, or `clear()` the queue if it is no longer used"
+    : "start a process that calls `work` on it, or pause the queue";
 }

@@ -26,7 +26,7 @@ scenario("ends and retries wait while no member reports, whatever the queue keep
   app.charges.work(charge(() => isStrict));
   isStrict = false;
   await app.charges.retry("retried");
-  await expectProblem(nodes, "ada", "no-worker", new RegExp(REPORTS));
+  await expectProblem(nodes, "ada", "no-worker", new RegExp(`${REPORTS}.* call .deliverJobs. with .onEnd.`));
   const overview = (app.network.collections as CollectionsRegistry).overviewOf(app.jobs.id, 10);
   equal(overview?.queues?.[0]?.name, REPORTS);
   app = await start("ada", { queue });
