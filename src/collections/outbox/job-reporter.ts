@@ -1,5 +1,5 @@
 import { backoffMs, MosaikError, tryWithin } from "../../env/index.ts";
-import type { AnyMachine, Group, GroupInternals } from "../../groups/index.ts";
+import { type AnyMachine, DRAINS_QUEUE, type Group, type GroupInternals } from "../../groups/index.ts";
 import type { QueueParts } from "../queue/options.ts";
 import type { Job, JobFailure } from "../queue/types.ts";
 import { Warnings } from "../queue/warnings.ts";
@@ -89,10 +89,11 @@ export class JobReporter {
     const { from, queue, onEnd, env } = this.#options;
     const { id, signal } = report;
     const fields = { group: from.name, queue: queue.jobs.name, id };
+    const options = { signal, timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true };
     let command: unknown;
     try {
       command = onEnd(this.#endOf(report));
-      if (command !== undefined) await from.execute(command as never, { signal, timeoutMs: 2 * WAIT_MS });
+      if (command !== undefined) await from.execute(command as never, options);
     } catch (cause) {
       if (signal.aborted || (command !== undefined && MosaikError.is(cause, ...UNAVAILABLE)))
         throw report.postpone(RETRY_MS);

@@ -1,5 +1,5 @@
 // `onEnd` and `idempotencyKey` through crashes, outages, deploys, shutdowns and restores.
-import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
+import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { z } from "zod";
 import type { CollectionsRegistry } from "../../../src/collections/index.ts";
@@ -232,4 +232,15 @@ scenario("only a named effect keeps its key when its command is sent again after
   deepEqual([keys.slice(1), new Set(keys).size], [first.keys.slice(1), 3]);
   // Other systems store this value.
   equal(keys[1], "2da6291ac4904ee1d99e2f893989bd8b");
+});
+
+scenario("a full queue and a full outbox drain once a worker returns", async (nodes) => {
+  const app = await appsOf(nodes)("ada", { queue: { maxBytes: 65_536 }, maxOutboxBytes: 16_384 });
+  let count = 0;
+  const fill = async (): Promise<never> => {
+    for (; ; count++) await app.emit(`${count} `.padEnd(4_000, "x"));
+  };
+  await rejects(fill(), { code: "group-full" });
+  app.charges.work(charge());
+  equal((await app.ends(60_000)).length, count);
 });

@@ -11,11 +11,12 @@ export const HOUR = { delayMs: 3_600_000 };
 export const KEEP_NO_DONE = { keepDoneMs: 0, keepDoneCount: 0 };
 
 /** `ended` lists each end as `VALUE: RESULT` or `VALUE: REASON`. `refund` names its effect from version 2 on. */
-export function ordersOf(mosaik: Mosaik, queueOptions: QueueOptions = {}, version = 1) {
+export function ordersOf(mosaik: Mosaik, queueOptions: QueueOptions = {}, version = 1, maxOutboxBytes?: number) {
   const Charges = mosaik.defineQueue<string, string>("charges", queueOptions);
   const machine = mosaik.defineMachine("orders", {
     version,
     emits: [Charges],
+    maxOutboxBytes,
     state: () => ({ ends: [] as string[] }),
     commands: {
       charge: (_, { value, ...options }: { value: string } & current.EmitOptions, context) =>
@@ -40,6 +41,7 @@ export function onEnd(job: Ended): { ended: string } {
 export interface AppOptions {
   readonly queue?: QueueOptions;
   readonly version?: number;
+  readonly maxOutboxBytes?: number;
   readonly onEnd?: ((job: Ended) => { ended: string } | undefined) | undefined;
   readonly delivers?: boolean;
   readonly mosaik?: Mosaik;
@@ -58,7 +60,7 @@ export function appsOf(nodes: Nodes, expect = 1) {
     const disk = disks.get(name) ?? new SimDisk(name, nodes.world.random.fork(name));
     disks.set(name, disk);
     const network = await nodes.start(name, { disk, ...options.node });
-    const { Charges, machine } = ordersOf(mosaik, options.queue, options.version);
+    const { Charges, machine } = ordersOf(mosaik, options.queue, options.version, options.maxOutboxBytes);
     const orders = network.groups.join("orders", { machine, ...roleOf(options.orders) });
     const jobs = network.collections.join("jobs", roleOf(options.jobs));
     // `builds.ts` has wrapped this method for today's definitions, but a release's relay opens its own.
