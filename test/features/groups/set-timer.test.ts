@@ -114,6 +114,10 @@ it("`checkMachine` fires timers between the generated commands, and compares the
   throws(() => checkMachine(counting, { commands: () => START, runs: 4 }), /different timers on two replicas/);
   const buggy = (random: () => number) => ({ set: [random() < 0.5 ? "bug" : "tea", 1] as const });
   throws(() => checkMachine(alarms(), { commands: buggy }), /ring: 'bug'.* threw/);
+  const monthly = (random: () => number) => ({
+    set: random() < 0.2 ? ([`bug ${random()}`, 3e9] as const) : (["tea", 1] as const),
+  });
+  throws(() => checkMachine(alarms(), { commands: monthly }), /ring: 'bug 0.* threw/);
   const create = () => ({
     apply: (id: string, context: ApplyContext) => void setTimer(context, id, context.timeMs + 1e9),
     applyBatch: () => {},
@@ -134,6 +138,11 @@ it("`checkHistory` accepts a new `onTimer` with a new version, and rejects other
   const added = running((context) => setTimer(context, "a", context.timeMs), { version: 2 });
   checkHistory(added, old);
   throws(() => checkHistory(forgotten as typeof added, old), /increase `version`, because .* `onTimer` is new/);
+  const renamed = running((context) => setTimer(context, "a", context.timeMs), { version: 3, onTimer: () => "gone" });
+  throws(
+    () => checkHistory(renamed, recordHistory(added, { commands: () => START })),
+    /timer 'a', for which `onTimer`/,
+  );
   const removed = running(() => {}, { version: 3, onTimer: undefined });
   throws(() => checkHistory(removed, recordHistory(added, { commands: () => START })), /no `onTimer`: keep it/);
 });
