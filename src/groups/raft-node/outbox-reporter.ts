@@ -79,7 +79,8 @@ export class OutboxReporter {
     if (this.#warned.has(what)) return;
     this.#warned.add(what);
     const { logger, name } = this.#options.context;
-    const text = `${what} had not taken effect: \`mosaik status\` shows when the group switches`;
+    const fix = "`mosaik status` shows when the group switches, and a new command can make up for what was skipped";
+    const text = `${what} had not taken effect: ${fix}`;
     logger.warn({ group: name, ...(queue !== undefined && { queue }) }, text);
   }
 }

@@ -41,6 +41,9 @@ export function alarms({ version = 2, clock, extraMs = 0, isFixed = false, maxOu
         if (id.startsWith("bug") && !isFixed) throw new Error("a bug");
         cancelTimer(context, `after ${id}`);
       },
+      backfill({ times }, _: undefined, context: ApplyContext) {
+        for (const [id, atMs] of times) setTimer(context, id, atMs);
+      },
       mail: (_state, text: string, context: ApplyContext) => emit(context, Mails, text),
     },
     queries: { rung: ({ rung }) => rung, count: ({ rung }) => rung.length },

@@ -226,3 +226,23 @@ scenario("`mosaik status` counts the timers of a state machine that has them", a
     [true, false],
   );
 });
+
+scenario("a new command ends the delay for `onTimer`, and sets the timers that were skipped", async (nodes) => {
+  const { deploy, deployAll } = alarmsOf(nodes, 3);
+  await (await deployAll({ version: 1 }))[0]?.execute({ set: ["before the deploy", 100] });
+  const group = await deploy("ada");
+  for (const name of ["bob", "cyd"]) await deploy(name);
+  equal((await group.execute({ set: ["before the switch", 100] })).result, false);
+  await group.execute("backfill");
+  equal((await group.execute({ set: ["after it", 100] })).result, true);
+  await nodes.sleep(1_000);
+  deepEqual(await rungOn(group), ["before the deploy", "before the switch", "after it"]);
+});
+
+scenario("a timer that has fired stays fired in the replay of a build with other deadlines", async (nodes) => {
+  const { deploy } = alarmsOf(nodes, 1);
+  await (await deploy("ada")).execute({ set: ["tea", 100] });
+  await nodes.sleep(1_000);
+  const group = await deploy("ada", { extraMs: 60_000 });
+  deepEqual([await rungOn(group), nodes.network("ada").status().problems], [["tea"], []]);
+});

@@ -65,7 +65,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
       { ...payments, file: "payments.mjs" },
       ...(typed as Typed[]).map(({ command, printed }) => ({
         command: command.replace(/npx tsx (\w+)\.mts/, "node $1.mjs"),
-        printed: printed.length === 0 ? [] : [...printed, "pizza,accepted caviar,declined soup,refunded"],
+        printed: printed.length === 0 ? [] : [...printed, "pizza,accepted caviar,charge declined soup,refunded"],
       })),
     ]);
   });
