@@ -11,6 +11,7 @@ import {
   ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
+import { encodeMessagePack } from "../wire/index.ts";
 import { differenceOf, oneLine } from "./describe-difference.ts";
 import { emittedSince } from "./history-values.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
@@ -26,6 +27,10 @@ const BATCH_SIZES_MAX = [2, 8, 64];
 const BATCHED_RUNS_MAX = 500;
 /** The number of queries that both copies answer right after the restore. */
 const QUERIES_AFTER_RESTORE = 25;
+/** How many commands run between two chunks of a concurrent snapshot. */
+const COMMANDS_PER_CHUNK = 10;
+const CAPTURE_RULE = "`snapshot` must capture the whole state before it returns";
+const FREEZE_RULE = "commands must get each value from the state's own methods";
 
 /** A query, and the first copy's result. */
 interface Reading {
@@ -54,7 +59,8 @@ interface Step {
  * checkMachine(machine, { commands: (random) => ({ add: Math.floor(random() * 10) }), queries: () => "value" });
  *
  * @param machine - with `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`. That skips batches that
- *   throw or read `Math.random`, or `Date` across different times, and ignores the order of snapshot chunks unless there is a `sync`
+ *   throw or read `Math.random`, or `Date` across different times, and ignores the order of snapshot chunks unless there is a `sync`. With
+ *   `concurrentSnapshots`, snapshots are read while commands run
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
  * @param options.queries - generates a query, which both replicas answer after each command. Only this reveals a field that `snapshot` omits, or a
  *   query that changes the state. Leave out queries that read the clock, because they see the real time
@@ -113,9 +119,7 @@ class MachineCheck {
     for (let done = 0; done < runs; ) {
       // Rounds end half-way, where the copy is restored.
       const count = Math.min(ROUND, (done < half ? half : runs) - done);
-      const steps = onOtherHost("east", () =>
-        Array.from({ length: count }, (_, at) => this.#runRandomCommand(done + at + 1)),
-      );
+      const steps = onOtherHost("east", () => this.#runRound(done, count));
       nextMillisecond();
       done += count;
       onOtherHost("west", () => {
@@ -131,6 +135,29 @@ class MachineCheck {
         `\`applyBatch\` threw for every batch that \`apply\` accepts: ${inspect(thrown[0])}`,
         thrown[0],
       );
+  }
+
+  /** With `concurrentSnapshots`, it slowly reads a snapshot meanwhile, which must show none of these commands. */
+  #runRound(done: number, count: number): Step[] {
+    const [expected, captured] = [this.#state, this.#first.capture()];
+    const chunks = captured?.chunks[Symbol.iterator]();
+    const read: Uint8Array[] = [];
+    const readChunk = (): boolean => {
+      const next = chunks?.next();
+      if (next === undefined || next.done === true) return false;
+      return read.push(encodeMessagePack(next.value, 2, "state").bytes) > 0;
+    };
+    const steps = Array.from({ length: count }, (_, at) => {
+      if (at % COMMANDS_PER_CHUNK === COMMANDS_PER_CHUNK - 1 && captured?.isAborted === false) readChunk();
+      return this.#runRandomCommand(done + at + 1);
+    });
+    if (captured === undefined || captured.isAborted) return steps;
+    while (readChunk());
+    captured.release();
+    const rule = captured.plainState === undefined ? CAPTURE_RULE : FREEZE_RULE;
+    const what = `with \`concurrentSnapshots\`, ${rule}, but commands ${done + 1} to ${done + count} changed an earlier snapshot`;
+    this.#assertSameState(expected, read, what);
+    return steps;
   }
 
   #checkBatchingMatchesSingle(sizeMax: number): void {

@@ -25,6 +25,7 @@ import { Replica } from "./replica.ts";
 import { SnapshotDecoder } from "./snapshot-format.ts";
 import { Snapshotter } from "./snapshotter.ts";
 import { stateDigest } from "./state-digest.ts";
+import { stateViewOf } from "./state-view.ts";
 
 const BOUND = incarnation("ada");
 const SESSION = "00".repeat(16);
@@ -260,7 +261,7 @@ describe("taking snapshots", () => {
   play("ends when the member closes", 8, async (bench) => {
     bench.command({ add: 20_000 });
     for (let i = 0; i < 3; i++) bench.command({ add: 1 });
-    const digest = stateDigest(bench, bench.replica, () => true);
+    const digest = stateDigest(bench, stateViewOf(bench.replica), () => true);
     await bench.scope.close();
     equal(await digest, undefined);
     deepEqual([bench.saved, bench.failures, bench.warnings], [[], [], []]);

@@ -1,0 +1,53 @@
+import { types } from "node:util";
+import { badOption, checkBoolean } from "../../env/index.ts";
+
+/** The option with which commands continue during a snapshot. */
+export interface SnapshotOption {
+  /**
+   * Lets commands continue while a snapshot is written. You can add or remove it without a new `version`. Test it with `checkMachine`. Default: false.
+   *
+   * - With a plain state, keep the records in `Map`s, and keep no reference to them outside the state. Do not use `Map.prototype.get.call`.
+   * - With a class or a custom `snapshot`, that function must capture the whole state before it returns, so it cannot be a generator.
+   */
+  readonly concurrentSnapshots?: boolean | undefined;
+}
+
+/** A state as it was at one moment, which can be read while commands change the live one. */
+export interface CapturedState {
+  /** The chunks of its snapshot, to be read once. */
+  readonly chunks: Iterable<unknown>;
+  /** Stands for the result of `plainState`, if the state machine has that. */
+  readonly plainState?: object;
+  /** The state could not be kept as it was, so reading it throws. */
+  readonly isAborted: boolean;
+  /** Must be called, even if nothing was read. Idempotent. */
+  release(): void;
+}
+
+/** @param snapshot - the application's function, or `false` if the state machine has no snapshots @throws `bad-option` */
+export function checkConcurrentSnapshots({ concurrentSnapshots = false }: SnapshotOption, snapshot: unknown): boolean {
+  checkBoolean("concurrentSnapshots", concurrentSnapshots);
+  if (!concurrentSnapshots) return false;
+  if (snapshot === false) throw badOption("concurrentSnapshots", "requires a state machine with snapshots");
+  if (!types.isGeneratorFunction(snapshot)) return true;
+  const fix = "copy what you need in a plain function, and return an iterator over that copy";
+  throw badOption(
+    "snapshot",
+    `cannot be a generator with \`concurrentSnapshots\`, because it would see later commands: ${fix}`,
+  );
+}
+
+/** Calls a `snapshot` that captures its state. If it throws, reading the chunks does, as for any other snapshot. */
+export function captureByCalling(snapshot: () => Iterable<unknown>): CapturedState {
+  const fixed = { isAborted: false, release: () => {} };
+  try {
+    // An iterable may capture its state only when it is asked for its iterator.
+    const iterator = snapshot()[Symbol.iterator]();
+    return { ...fixed, chunks: { [Symbol.iterator]: () => iterator } };
+  } catch (cause) {
+    const fail = (): never => {
+      throw cause;
+    };
+    return { ...fixed, chunks: { [Symbol.iterator]: fail } };
+  }
+}
