@@ -1,17 +1,18 @@
 /** Measures durable 256-byte writes and linearizable reads on three processes, compared with etcd and a raw round trip. */
+import { type EtcdGo, startEtcdGo } from "./etcd.ts";
 import { type Case, isChosen, type Meter, measure, type Plan, type Row, type Target, warmUpMs } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
-import { RAW_TLS, rawPingPong } from "./peers.ts";
+import { ETCD_GO, ifAvailable, RAW_TLS, rawPingPong } from "./peers.ts";
 import { meterOf } from "./processor.ts";
 import { type DurableGroup, durableGroup, type Peers, startPeers } from "./stores.ts";
 
 interface Operation {
   readonly bench: string;
   readonly name: string;
-  /** The method of our members and of etcd's client. */
+  /** The method of our members and of etcd's clients. */
   readonly call: "puts" | "gets";
   readonly durationMs: number;
-  /** Targets as ratios to etcd's figure. */
+  /** Targets as ratios to the figure of etcd with its Node client. */
   readonly targets: readonly {
     readonly inFlight: number;
     readonly leader?: Target | undefined;
@@ -42,13 +43,15 @@ export const reads = (plan: Plan, hosts: Hosts): AsyncGenerator<Row> => run(READ
 
 async function* run(operation: Operation, plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
-  const peers = await startPeers(plan, hosts);
+  const etcdGo = plan.otherBuild === undefined ? await ifAvailable(plan, ETCD_GO, () => startEtcdGo(hosts)) : undefined;
+  const peers = { ...(await startPeers(plan, hosts)), etcdGo };
   const group = await durableGroup(hosts);
   try {
     // Reads need some earlier writes, so that there is something to read.
     for (const { leader, follower } of peers.other === undefined ? [group] : [group, peers.other]) {
       for (const side of [leader, follower]) await side.call("puts", WARM_UP_IN_FLIGHT, warmUpMs(plan));
     }
+    await etcdGo?.client.call("puts", "leader", WARM_UP_IN_FLIGHT, warmUpMs(plan));
     await peers.etcd?.client.call("puts", WARM_UP_IN_FLIGHT, warmUpMs(plan));
     if (peers.raw !== undefined) await rawPingPong(peers.raw, warmUpMs(plan));
     for (const what of cases(operation, plan, peers, group)) {
@@ -61,10 +64,16 @@ async function* run(operation: Operation, plan: Plan, hosts: Hosts): AsyncGenera
     await group.close();
     await peers.other?.close();
     await peers.etcd?.stop();
+    await etcdGo?.stop();
   }
 }
 
-function cases(operation: Operation, { isQuick }: Plan, { raw, etcd, other }: Peers, sides: DurableGroup): Case[] {
+function cases(
+  operation: Operation,
+  { isQuick }: Plan,
+  { raw, etcd, etcdGo, other }: Peers & { readonly etcdGo: EtcdGo | undefined },
+  sides: DurableGroup,
+): Case[] {
   const { bench, call, name } = operation;
   const durationMs = isQuick ? 200 : operation.durationMs;
   const common = { bench, unit: "1/s", better: "higher", layout: "processes" } as const;
@@ -81,6 +90,10 @@ function cases(operation: Operation, { isQuick }: Plan, { raw, etcd, other }: Pe
       if (other !== undefined) {
         const peer = (): Promise<number> => other[role].call(call, inFlight, durationMs);
         beside.push({ ...metered(other.meter), peerName: other.name, target: undefined, peer });
+      }
+      if (etcdGo !== undefined) {
+        const peer = (): Promise<number> => etcdGo.client.call(call, role, inFlight, durationMs);
+        beside.push({ ...metered(etcdGo.meter), peerName: etcdGo.name, target: undefined, peer });
       }
       if (etcd !== undefined) {
         const peer = (): Promise<number> => etcd.client.call(call, inFlight, durationMs);

@@ -1,20 +1,24 @@
 /**
- * The etcd baseline: three servers from the Debian package `etcd-server`, and the npm client `etcd3`. Neither is a dependency of this package. If
- * one is missing, it is unpacked into a separate folder for this checkout rather than installed.
+ * The etcd baseline: three servers from the Debian package `etcd-server`, with the npm client `etcd3` or etcd's own Go client. None of them is a
+ * dependency of this package. If one is missing, it is unpacked or built in a separate folder for this checkout rather than installed.
  */
 import type { ChildProcess } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { freePorts, kill } from "../test/support/children.ts";
+import type { Meter } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { debianProgram, npmPackage, startProgram } from "./installed.ts";
+import { debianProgram, goProgram, npmPackage, startProgram } from "./installed.ts";
+import { meterOf } from "./processor.ts";
 
 const MEMBERS = 3;
 /**
  * The version of the client. One of its dependencies has an install script, which it does not need, so the client is not among our own dependencies.
  */
 const CLIENT_VERSION = "1.1.2";
+const GO_CLIENT = fileURLToPath(new URL("./etcd-go", import.meta.url));
 
 export interface Etcd {
   /** The name, with the versions of server and client. */
@@ -30,10 +34,50 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
+/** The servers with the Go client. Its `puts` and `gets` take the role of the server to call, before the usual arguments. */
+export interface EtcdGo extends Pick<Etcd, "name" | "client" | "stop"> {
+  readonly meter: Meter;
+}
+
+interface Servers extends Pick<Etcd, "servers" | "urls" | "stop"> {
+  readonly version: string;
+}
+
 /** @throws MissingPeer */
 export async function startEtcd(hosts: Hosts): Promise<Etcd> {
-  const server = debianProgram("etcd-server", ["bin", "etcd"], /etcd Version: (\S+)/);
   const folder = npmPackage("etcd3", CLIENT_VERSION);
+  const { version, servers, urls, stop } = await startServers();
+  try {
+    const options = { folder, hosts: urls };
+    const client = await hosts.start().make("etcd", "EtcdClient", options);
+    await client.call("ready");
+    const keys = (): Promise<Part> => hosts.start().make("etcd", "EtcdKeys", options);
+    const leaders = (): Promise<boolean[]> => Promise.all(urls.map(isLeader));
+    return { name: `etcd ${version} + etcd3 ${CLIENT_VERSION}`, client, servers, urls, keys, leaders, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** @throws MissingPeer */
+export async function startEtcdGo(hosts: Hosts): Promise<EtcdGo> {
+  const program = goProgram(GO_CLIENT);
+  const clientVersion = /etcd\/client\/v3 v(\S+)/.exec(readFileSync(join(GO_CLIENT, "go.mod"), "utf8"))?.[1];
+  const { version, servers, urls, stop } = await startServers();
+  try {
+    const client = await hosts.start().make("etcd-go", "EtcdGoClient", { program, urls });
+    const meter = meterOf([client], [{ pid: await client.call<number>("pid") }, ...servers]);
+    return { name: `etcd ${version} + Go client ${clientVersion}`, client, meter, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** @throws MissingPeer */
+async function startServers(): Promise<Servers> {
+  const server = debianProgram("etcd-server", ["bin", "etcd"], /etcd Version: (\S+)/);
   const dataFolder = mkdtempSync(join(tmpdir(), "mosaik-bench-etcd-"));
   const ports = await freePorts(MEMBERS * 2);
   const urls = Array.from({ length: MEMBERS }, (_, number) => ({
@@ -51,18 +95,7 @@ export async function startEtcd(hosts: Hosts): Promise<Etcd> {
     await Promise.all(members.map((child) => kill(child)));
     rmSync(dataFolder, { recursive: true, force: true });
   };
-  try {
-    const options = { folder, hosts: urls.map(({ client }) => client) };
-    const client = await hosts.start().make("etcd", "EtcdClient", options);
-    await client.call("ready");
-    const keys = (): Promise<Part> => hosts.start().make("etcd", "EtcdKeys", options);
-    const leaders = (): Promise<boolean[]> => Promise.all(options.hosts.map(isLeader));
-    const name = `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`;
-    return { name, client, servers: members, urls: options.hosts, keys, leaders, stop };
-  } catch (error) {
-    await stop();
-    throw error;
-  }
+  return { version: server.version, servers: members, urls: urls.map(({ client }) => client), stop };
 }
 
 async function isLeader(url: string): Promise<boolean> {

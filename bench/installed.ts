@@ -1,7 +1,7 @@
 /** Finds programs that only the benchmarks need. Missing ones are unpacked for this checkout rather than installed. */
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Child, type ChildOptions } from "../test/support/launcher.ts";
 import { MissingPeer } from "./harness.ts";
@@ -60,6 +60,21 @@ export function condaProgram(name: string, version: RegExp): Program {
   const program = at(join(folder, "bin", name));
   if (program === undefined) throw new MissingPeer(`no recent ${name} was found, and micromamba cannot install it`);
   return program;
+}
+
+/**
+ * Builds the Go module in this folder for this checkout. Go's own cache makes that quick after the first time.
+ *
+ * @returns the path of the program
+ * @throws MissingPeer
+ */
+export function goProgram(folder: string): string {
+  if (programAt("go", /go version (\S+)/, "version", process.env) === undefined)
+    throw new MissingPeer("go was not found: install Go, and add it to the PATH");
+  const path = join(CACHE, basename(folder));
+  if (!isDone("go", ["build", "-buildvcs=false", "-o", path, "."], folder))
+    throw new MissingPeer(`go cannot build ${folder}`);
+  return path;
 }
 
 function programAt(path: string, pattern: RegExp, ask: string, env: NodeJS.ProcessEnv): Program | undefined {

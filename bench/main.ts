@@ -39,7 +39,18 @@ import { inspection } from "./inspection.ts";
 import { jobs } from "./jobs.ts";
 import { lone } from "./lone.ts";
 import { machineSize } from "./machine-size.ts";
-import { BULLMQ, ETCD, NATS, POSTGRES, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
+import {
+  BULLMQ,
+  ETCD,
+  ETCD_GO,
+  NATS,
+  POSTGRES,
+  RAW_TLS,
+  REDIS,
+  REDIS_FSYNC,
+  REDIS_REPLICATED,
+  REDLOCK,
+} from "./peers.ts";
 import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
@@ -60,8 +71,8 @@ interface Bench {
 const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["transport", { run: transport, peers: [RAW_TLS] }],
   ["group-memory", { run: groupMemory, peers: [RAW_TLS], takesBuild: true }],
-  ["group-durable", { run: groupDurable, peers: [ETCD, RAW_TLS], takesBuild: true }],
-  ["reads", { run: reads, peers: [ETCD, RAW_TLS], takesBuild: true }],
+  ["group-durable", { run: groupDurable, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
+  ["reads", { run: reads, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
   ["catch-up", { run: catchUp, peers: [RAW_TLS] }],
   ["snapshot", { run: snapshot, peers: [RAW_TLS] }],
   ["machine-size", { run: machineSize, peers: [] }],

@@ -6,6 +6,8 @@ import { meterOf } from "./processor.ts";
 export const RAW_TLS = "node:tls";
 /** Three etcd processes, with a client from npm. */
 export const ETCD = "etcd";
+/** Three etcd processes, with etcd's own Go client. */
+export const ETCD_GO = "etcd-go";
 /** A NATS server, with a client from npm. */
 export const NATS = "nats";
 /** A Redis server that keeps its data in memory, with a client from npm. */
