@@ -2,12 +2,14 @@ import type { ViewContext } from "./overlay.ts";
 
 /** Marks a missing item. */
 const HOLE = Symbol("hole");
+/** How many items are copied in the time of one step. */
+const ITEMS_PER_STEP = 8;
 
 /**
  * A copy-on-write view of an array in the state, for a trial run.
  *
  * Array methods work on a proxy, because the language defines them in terms of reads and writes. Methods that move
- * every item would be slow that way, so they work on a copy.
+ * many items would be slow that way, so they work on a copy. `shift` needs none, because it only moves the start.
  */
 export class ArrayOverlay implements ProxyHandler<unknown[]> {
   readonly #views: ViewContext;
@@ -18,10 +20,12 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
   /** The real array, or a copy that methods may change. */
   #items: unknown[];
   #isCopy = false;
-  /** Items before this index are in `#items`, unless they have changed. */
+  /** How many items were shifted off the real array. An item's place is its index plus this. */
+  #start = 0;
+  /** Items before this place are in `#items`, unless they have changed. */
   #kept: number;
   #length: number;
-  /** Changed items by index. Undefined for an array that is only read, as most are. */
+  /** Changed items by place. Undefined for an array that is only read, as most are. */
   #changed: Map<number, unknown> | undefined;
 
   private constructor(base: unknown[], views: ViewContext) {
@@ -48,12 +52,12 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     const index = indexOf(key);
     if (index !== undefined) {
       const item = this.#itemAt(index);
-      return item === HOLE ? undefined : this.#views.view(item);
+      return this.#views.view(item === HOLE ? undefined : item);
     }
     this.#rejectNamedField(key);
     const method = this.#isFrozen ? undefined : MOVING.get(key);
     const inherited: unknown = Reflect.get(this.#prototype, key, receiver);
-    return method === undefined ? inherited : this.#wrapMovingMethod(method, inherited as Method);
+    return method === undefined ? inherited : this.#wrapMovingMethod(key, method, inherited as Method);
   }
 
   set(_target: unknown[], key: PropertyKey, value: unknown, receiver: object): boolean {
@@ -64,10 +68,9 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
       this.#setItem(index, this.#views.keep(value));
       if (index >= this.#length) this.#length = index + 1;
     } else if (key === "length") {
-      // For an invalid length, this throws the same error as the real array.
-      const probe: unknown[] = [];
-      probe.length = value as number;
-      this.#truncate(probe.length);
+      const length = +(value as number);
+      if (length >>> 0 !== length) throw new RangeError("Invalid array length");
+      this.#truncate(length >>> 0);
     } else {
       this.#views.giveUp("a named field of an array");
     }
@@ -76,7 +79,12 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
 
   has(_target: unknown[], key: PropertyKey): boolean {
     const index = indexOf(key);
-    if (index !== undefined) return this.#itemAt(index) !== HOLE;
+    if (index !== undefined) {
+      if (this.#itemAt(index) !== HOLE) return true;
+      // Methods read an item next, which counts, but they skip a hole.
+      this.#views.count(1);
+      return false;
+    }
     if (key === "length") return true;
     this.#rejectNamedField(key);
     return Reflect.has(this.#prototype, key);
@@ -91,7 +99,9 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
     return true;
   }
 
-  ownKeys(): (string | symbol)[] {
+  ownKeys(target: unknown[]): (string | symbol)[] {
+    // This visits holes too, and the proxy lists the keys of the real array, even if the command has emptied it.
+    this.#views.countCopy(Math.max(this.#length, target.length));
     const keys: (string | symbol)[] = [];
     for (let index = 0; index < this.#length; index++) if (this.#itemAt(index) !== HOLE) keys.push(`${index}`);
     keys.push("length");
@@ -131,44 +141,67 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
   }
 
   #itemAt(index: number): unknown {
-    if (this.#changed?.has(index) === true) return this.#changed.get(index);
-    return index < this.#kept && index in this.#items ? this.#items[index] : HOLE;
+    const place = this.#start + index;
+    if (this.#changed?.has(place) === true) return this.#changed.get(place);
+    return place < this.#kept && place in this.#items ? this.#items[place] : HOLE;
   }
 
   #setItem(index: number, item: unknown): void {
     this.#changed ??= new Map();
-    this.#changed.set(index, item);
+    this.#changed.set(this.#start + index, item);
   }
 
   #truncate(length: number): void {
     const changed = this.#changed ?? new Map<number, unknown>();
+    const end = this.#start + length;
     if (this.#length - length > changed.size) {
-      for (const index of changed.keys()) if (index >= length) changed.delete(index);
+      for (const place of changed.keys()) if (place >= end) changed.delete(place);
     } else {
-      for (let index = length; index < this.#length; index++) changed.delete(index);
+      for (let index = length; index < this.#length; index++) changed.delete(this.#start + index);
     }
-    this.#kept = Math.min(this.#kept, length);
+    this.#kept = Math.min(this.#kept, end);
     this.#length = length;
+  }
+
+  #shift(): unknown {
+    if (this.#length === 0) return undefined;
+    const item = this.#itemAt(0);
+    this.#changed?.delete(this.#start);
+    this.#start++;
+    this.#length--;
+    return this.#views.view(item === HOLE ? undefined : item);
   }
 
   /** Makes `#items` a copy with all changes in it. */
   #materialize(): unknown[] {
     if (this.#isCopy) this.#items.length = this.#kept;
-    else this.#items = this.#items.slice(0, this.#kept);
+    else {
+      this.#views.countCopy(Math.floor(this.#length / ITEMS_PER_STEP));
+      this.#items = this.#items.slice(this.#start, this.#kept);
+    }
     this.#isCopy = true;
     this.#items.length = this.#length;
-    for (const [index, item] of this.#changed ?? []) {
-      if (item === HOLE) delete this.#items[index];
-      else this.#items[index] = item;
+    for (const [place, item] of this.#changed ?? []) {
+      if (item === HOLE) delete this.#items[place - this.#start];
+      else this.#items[place - this.#start] = item;
     }
+    this.#start = 0;
     this.#changed = undefined;
     return this.#items;
   }
 
-  #wrapMovingMethod(method: MovingMethod, inherited: Method): Method {
+  #wrapMovingMethod(key: PropertyKey, method: MovingMethod, inherited: Method): Method {
     const overlay = this;
     return function (this: unknown, ...args: unknown[]): unknown {
       if (this !== overlay.#proxy) return Reflect.apply(inherited, this, args);
+      if (!overlay.#isCopy) {
+        if (key === "shift") return overlay.#shift();
+        const touched = touchedBy(key, args, overlay.#length);
+        if (touched * ITEMS_PER_STEP < overlay.#length) {
+          overlay.#views.count(touched);
+          return Reflect.apply(inherited, this, args);
+        }
+      }
       const items = overlay.#materialize();
       try {
         return method(items, args, overlay.#views, this);
@@ -233,6 +266,24 @@ const MOVING: ReadonlyMap<PropertyKey, MovingMethod> = new Map<PropertyKey, Movi
     },
   ],
 ]);
+
+/** How many items of an array a moving method overwrites or removes, at most. */
+function touchedBy(method: PropertyKey, args: readonly unknown[], length: number): number {
+  /** An argument that is a position, which counts from the end if it is negative. */
+  const indexAt = (at: number, byDefault: number): number => {
+    const given = args[at] === undefined ? byDefault : args[at];
+    if (typeof given !== "number") return Number.NaN;
+    const index = Math.trunc(given);
+    return index < 0 ? Math.max(length + index, 0) : Math.min(index, length);
+  };
+  let touched = length;
+  if (method === "splice") {
+    const inserted = args.length - 2;
+    touched = inserted >= 0 && args[1] === inserted ? inserted : length - indexAt(0, 0);
+  } else if (method === "fill") touched = indexAt(2, length) - indexAt(1, 0);
+  else if (method === "copyWithin") touched = Math.min(indexAt(2, length) - indexAt(1, 0), length - indexAt(0, 0));
+  return Number.isNaN(touched) ? length : Math.max(touched, 0);
+}
 
 /** The index that this key stands for. Undefined for any other key. */
 function indexOf(key: PropertyKey): number | undefined {

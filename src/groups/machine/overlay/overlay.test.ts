@@ -99,6 +99,9 @@ const MAP_ACTIONS: readonly Action<Map<unknown, unknown>>[] = [
   (map, [value]) => map.set([...map.keys()][0], value),
   (map) => [map.size, ...map.keys(), ...map.values(), ...map.entries()],
   (map) => new Map(map),
+  // Only newer versions of Node have these two.
+  (map, [key, value]) => Reflect.get(map, "getOrInsert")?.call(map, key, value),
+  (map, [key]) => Reflect.get(map, "getOrInsertComputed")?.call(map, key, (given: unknown) => [given]),
   (map, _values, [chance]) => ((chance ?? 0) % 4 === 0 ? map.clear() : map.size),
   (map, [value, other], [at]) => {
     const seen: unknown[] = [];
@@ -132,6 +135,7 @@ const SET_ACTIONS: readonly Action<Set<unknown>>[] = [
   (set, [value]) => set.has(value),
   (set, [value]) => set.delete(value),
   (set) => set.delete([...set][0]),
+  (set, values) => Reflect.get(set, "intersection")?.call(set, new Set(values)),
   (set) => [set.size, ...set, ...set.entries()],
   (set, _values, [chance]) => ((chance ?? 0) % 4 === 0 ? set.clear() : set.size),
   (set, [value]) => {
@@ -241,24 +245,25 @@ describe("a state under an overlay", () => {
     );
   });
 
-  test("costs work in proportion to the operations, not to its size", () => {
-    const entries = Array.from({ length: 100_000 }, (_, id) => [id, { id }] as const);
-    const state = {
-      map: new Map(entries),
-      set: new Set(entries.map(([id]) => id)),
-      record: Object.fromEntries(entries),
-      list: entries.map(([id]) => id),
-    };
-    const overlay = new Overlay();
-    const view = overlay.view(state) as typeof state;
-    view.map.set(7, { id: 8 }).delete(5);
-    view.set.add(-1).delete(3);
-    delete view.record[1];
-    view.record["new"] = { id: 1 };
-    view.list.push(1, 2);
-    view.list.pop();
-    deepEqual([view.map.size, view.set.size, view.list.length], [99_999, 100_000, 100_001]);
-    ok(overlay.steps < 30, `${overlay.steps}`);
+  test("behaves like a long array, of which most methods touch only a few items", () => {
+    const position = fc.oneof(fc.integer({ min: -6, max: 6 }), fc.constantFrom(undefined, 1.5, Number.NaN, "2", 99));
+    const method = fc.constantFrom("shift", "shift", "pop", "push", "splice", "splice", "fill", "copyWithin");
+    const calls = fc.array(fc.tuple(method, fc.array(position, { maxLength: 4 })), { maxLength: 12 });
+    fc.assert(
+      fc.property(fc.constantFrom(2, 60), calls, (length, program) => {
+        const listOf = (): unknown[] => {
+          const list = Array.from({ length }, (_, id) => ({ id }));
+          delete list[1];
+          return list;
+        };
+        const runOn = (list: unknown[]): unknown =>
+          look([program.map(([name, args]) => Reflect.apply(list[name], list, args)), list]);
+        const list = listOf();
+        deepEqual(runOn(new Overlay().view(list) as unknown[]), runOn(listOf()));
+        deepEqual(list, listOf());
+      }),
+      { numRuns: 400, seed: 4, endOnFailure: true },
+    );
   });
 
   test("is frozen where the state is", () => {

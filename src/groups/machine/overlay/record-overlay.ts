@@ -65,6 +65,8 @@ export class RecordOverlay implements ProxyHandler<object> {
   ownKeys(): (string | symbol)[] {
     const delta = this.#delta;
     const keys = Reflect.ownKeys(this.#base);
+    // The proxy checks each key, which takes much longer than listing them.
+    this.#views.count(keys.length);
     if (delta === undefined) return keys;
     // Integer keys come first, in ascending order. Adding the keys to an object sorts them that way.
     const order: Record<PropertyKey, true> = Object.create(null);

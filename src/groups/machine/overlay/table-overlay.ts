@@ -112,6 +112,10 @@ export class TableOverlay implements ProxyHandler<Table> {
         };
       case "set":
         return (item, value) => this.#set(this.#views.keep(item), this.#views.keep(value));
+      case "getOrInsert":
+        return key in this.#prototype ? (item, value) => this.#getOrInsert(item, () => value) : undefined;
+      case "getOrInsertComputed":
+        return key in this.#prototype ? (item, compute) => this.#getOrInsert(item, compute as Method) : undefined;
       case "values":
         return () => this.#iterate((_item, value) => this.#views.view(value));
       case Symbol.iterator:
@@ -134,7 +138,11 @@ export class TableOverlay implements ProxyHandler<Table> {
       default: {
         const inherited: unknown = SET_ALGEBRA.has(key) ? Reflect.get(this.#prototype, key) : undefined;
         if (typeof inherited !== "function") return undefined;
-        return (...args) => Reflect.apply(inherited, new Set(this.#proxy as Set<unknown>), args);
+        return (...args) => {
+          const set = this.#proxy as Set<unknown>;
+          this.#views.countCopy(set.size);
+          return Reflect.apply(inherited, new Set(set), args);
+        };
       }
     }
   }
@@ -158,6 +166,13 @@ export class TableOverlay implements ProxyHandler<Table> {
     this.#delta ??= new Delta();
     this.#delta.set(key, value, this.#isInBase(key));
     return this.#proxy;
+  }
+
+  #getOrInsert(item: unknown, compute: Method): unknown {
+    if (typeof compute !== "function") throw new TypeError("the callback is not a function");
+    const key = this.#views.find(item);
+    if (!this.#has(key)) this.#set(this.#views.keep(item), this.#views.keep(compute(item === 0 ? 0 : item)));
+    return this.#views.view(this.#valueOf(key));
   }
 
   #delete(key: unknown): boolean {
@@ -187,7 +202,8 @@ export class TableOverlay implements ProxyHandler<Table> {
         if (done === true || this.#base !== base) {
           this.#delta ??= new Delta();
           rest = this.#delta.added.keys();
-        } else if (this.#delta?.removed.has(key) !== true) return { value: pick(key, this.#valueOf(key)), done: false };
+        } else if (this.#delta?.removed.has(key) === true) this.#views.count(1);
+        else return { value: pick(key, this.#valueOf(key)), done: false };
       }
       const { done, value: key } = rest.next();
       return done === true ? { value: undefined, done } : { value: pick(key, this.#valueOf(key)), done: false };

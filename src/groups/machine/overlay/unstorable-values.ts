@@ -9,6 +9,8 @@ export interface UnstorableValue {
 
 /** How many values are searched. An invalid value beyond that is detected by the next snapshot. */
 const VALUES_MAX = 20_000;
+/** Records that had too many fields to be searched. They are remembered, because counting fields takes as long as listing them. */
+const LARGE_RECORDS = new WeakSet<object>();
 
 /**
  * Searches for a value that is not plain data: a class instance, a function or a symbol.
@@ -33,6 +35,7 @@ export function findUnstorable(
     const kind = kindOf(sourceOf(value));
     if (kind === undefined) return next;
     if (kind !== "record" && kind !== "array" && kind !== "map" && kind !== "set") continue;
+    if (kind === "record" && isLarge(sourceOf(value))) return undefined;
     for (const [key, item] of entriesOf(value, kind)) {
       if (kind === "map") stack.push({ name: `a key of ${next.name}`, value: key });
       stack.push({ name: next.name + stepOf(kind, key), value: item });
@@ -40,6 +43,11 @@ export function findUnstorable(
     }
   }
   return undefined;
+}
+
+function isLarge(record: object): boolean {
+  if (!LARGE_RECORDS.has(record) && Object.keys(record).length >= VALUES_MAX) LARGE_RECORDS.add(record);
+  return LARGE_RECORDS.has(record);
 }
 
 function entriesOf(value: object, kind: ContainerKind): Iterable<readonly [unknown, unknown]> {
