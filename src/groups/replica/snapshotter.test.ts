@@ -67,22 +67,28 @@ const Numbers = defineStateMachine<number, undefined, undefined, number>("number
 });
 
 /** A plain state, in which one command changes every record. */
-const accounts = runtimeOf(
-  defineMachine("accounts", {
-    state: () => ({ byId: new Map<number, { payments: unknown[] }>(), names: {} as Record<string, number> }),
-    commands: {
-      open({ byId }, count: number) {
-        for (let id = 0; id < count; id++) byId.set(id, { payments: ["x".repeat(8_000)] });
+const accountsOf = (concurrentSnapshots: boolean) =>
+  runtimeOf(
+    defineMachine("accounts", {
+      concurrentSnapshots,
+      state: () => ({ byId: new Map<number, { payments: unknown[] }>(), names: {} as Record<string, number> }),
+      commands: {
+        open({ byId }, count: number) {
+          for (let id = 0; id < count; id++) byId.set(id, { payments: ["x".repeat(8_000)] });
+        },
+        openSmall({ byId }, count: number) {
+          for (let id = 0; id < count; id++) byId.set(id, { payments: [] });
+        },
+        payAll({ byId }) {
+          for (const { payments } of byId.values()) payments.push(1);
+        },
+        name({ names }, count: number) {
+          for (let id = 0; id < count; id++) names[`user-${id}`] = id;
+        },
       },
-      payAll({ byId }) {
-        for (const { payments } of byId.values()) payments.push(1);
-      },
-      name({ names }, count: number) {
-        for (let id = 0; id < count; id++) names[`user-${id}`] = id;
-      },
-    },
-  }),
-);
+    }),
+  );
+const accounts = accountsOf(false);
 
 class Bench {
   readonly world = new VirtualWorld({ seed: 1 });
@@ -355,8 +361,11 @@ describe("taking snapshots", () => {
 
 describe("a snapshot of a plain state", () => {
   /** Takes a snapshot while a command arrives in every tick, and checks its bytes. @returns the share of the ticks in which commands waited */
-  async function pausedShare(onTick: (bench: Bench, tick: number) => void = () => {}): Promise<number> {
-    const bench = new Bench(1_000, undefined, accounts);
+  async function pausedShare(
+    onTick: (bench: Bench, tick: number) => void = () => {},
+    machine = accounts,
+  ): Promise<number> {
+    const bench = new Bench(1_000, undefined, machine);
     return await bench.world.run(async () => {
       bench.command({ open: 2_000 }, accounts);
       const expected = Buffer.concat([...(bench.replica.encodeSnapshot() ?? [])]);
@@ -387,6 +396,45 @@ describe("a snapshot of a plain state", () => {
       const share = await pausedShare((bench, tick) => (bench.isMemoryShort = tick >= from));
       ok(share > 0.8, `${share}`);
     }
+  });
+
+  it("pauses no command with `concurrentSnapshots`", async () => {
+    equal(await pausedShare(undefined, accountsOf(true)), 0);
+  });
+
+  it("is taken again with a pause if a command has aborted the freeze", async () => {
+    const bench = new Bench(1_000, undefined, accountsOf(true));
+    await bench.world.run(async () => {
+      bench.command({ openSmall: 20_000 }, accounts);
+      bench.applier.takeSnapshot(5, { index: 5, term: 1 });
+      bench.command("payAll", accounts);
+      equal(bench.replica.index, 6);
+      await bench.sleep(1_000);
+      deepEqual(bench.saved, []);
+      for (const _ of [7, 8]) bench.command("payAll", accounts);
+      equal(bench.replica.index, 7);
+      await bench.sleep(1_000);
+      deepEqual([bench.storage.snapshot?.index, bench.replica.index, bench.warnings], [7, 8, []]);
+    });
+  });
+
+  it("warns once about a pause of over half a second, and names the option", async () => {
+    const bench = new Bench(1_000, undefined, accounts);
+    await bench.world.run(async () => {
+      const warnings: number[] = [];
+      for (const stallMs of [400, 600, 600]) {
+        bench.command({ open: 2_000 }, accounts);
+        const { index } = bench.replica;
+        bench.applier.takeSnapshot(index, { index, term: 1 });
+        const node = bench.world.node("ada");
+        node.pause();
+        bench.world.env("operator").after(stallMs, () => node.resume());
+        await bench.sleep(10_000);
+        warnings.push(bench.warnings.length);
+      }
+      deepEqual(warnings, [0, 1, 1]);
+      ok(bench.warnings[0]?.includes("option `concurrentSnapshots`"));
+    });
   });
 
   it("warns once about an object with very many keys", async () => {

@@ -98,7 +98,9 @@ scenario(
       second.host.isSlow = isSlow;
       await leader.group.execute(1);
       await nodes.sleep(10_000);
-      warnings.push(nodes.log.filter(({ message }) => /more than 200 ms; make the state smaller/.test(message)).length);
+      warnings.push(
+        nodes.log.filter(({ message }) => /more than 200 ms; use `concurrentSnapshots`/.test(message)).length,
+      );
     }
     deepEqual(warnings, [1, 1, 1, 2]);
     deepEqual(nodes.network(second.name).status().problems, []);
