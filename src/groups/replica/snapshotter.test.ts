@@ -411,6 +411,8 @@ describe("a snapshot of a plain state", () => {
       equal(bench.replica.index, 6);
       await bench.sleep(1_000);
       deepEqual(bench.saved, []);
+      // A member that is idle takes it without waiting for an entry.
+      ok(bench.snapshotter.isOverdue);
       for (const _ of [7, 8]) bench.command("payAll", accounts);
       equal(bench.replica.index, 7);
       await bench.sleep(1_000);

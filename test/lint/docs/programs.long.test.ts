@@ -1,6 +1,8 @@
 // The programs of these pages run as they are typed, and print what the page says.
 import { match, ok } from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { ROOT } from "../../support/root.ts";
 import { Reader, stepsOf, type Typed, textOf } from "./programs.ts";
 
 function firstExampleOf(page: string, heading?: string): string {
@@ -67,6 +69,17 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
         command: command.replace(/npx tsx (\w+)\.mts/, "node $1.mjs"),
         printed: printed.length === 0 ? [] : [...printed, "pizza,accepted caviar,charge declined soup,refunded"],
       })),
+    ]);
+  });
+
+  it("the class without a pause passes `checkMachine`", async () => {
+    const testing = JSON.stringify(join(ROOT, "src/testing/index.ts"));
+    const commands = "(random) => ({ id: String(Math.floor(random() * 300)), cents: 5 })";
+    const check = `import { checkMachine } from ${testing}; checkMachine(machine, { commands: ${commands} });`;
+    await using reader = await Reader.open();
+    await reader.follow([
+      { file: "bank.mjs", program: firstExampleOf("docs/guides/state.md", "Snapshots without a pause") + check },
+      { command: "node bank.mjs && echo passed || echo failed", printed: ["passed"] },
     ]);
   });
 
