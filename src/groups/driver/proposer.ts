@@ -365,7 +365,7 @@ export class Proposer {
     this.#isOpening = false;
   }
 
-  /** Called every tick. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
+  /** Called every tick while calls are pending. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
   sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     const now = this.#nowUs();
     // While commands cannot leave this node, missing progress does not mean that the leader dropped them.

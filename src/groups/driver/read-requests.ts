@@ -95,7 +95,7 @@ export class ReadRequests {
     this.#scheduleReadRequest();
   }
 
-  /** Called every tick. Ends reads that are past their deadline. */
+  /** Called every tick while reads are pending. Ends reads that are past their deadline. */
   sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     if (this.#count === 0) return;
     const now = this.#nowUs();

@@ -11,14 +11,26 @@ interface FrameRouterOptions {
     GroupMember,
     "closeProtocol" | "formation" | "health" | "leaveProtocol" | "raftNode" | "readiness" | "voterRemoval"
   >;
-  readonly ticker: Pick<Ticker, "wake" | "catchUp" | "postpone">;
+  readonly ticker: Pick<Ticker, "wake" | "onRequest" | "markTraffic" | "catchUp" | "catchUpRaft" | "postpone">;
   readonly lost: Pick<LostMembers, "record">;
   readonly leaderRoute: Pick<LeaderRoute, "onFrame">;
   readonly staleStores: Pick<StaleStores, "onAnswer">;
   /** Applies an event, and lets all parts of the member react. */
   readonly update: (event?: () => void) => void;
   readonly onStatus: (connection: MemberConnection) => void;
+  /** Lets all parts react, without waking the ticker. */
+  readonly publishView: () => void;
 }
+
+/** The frames that commands and reads cause. */
+const TRAFFIC: ReadonlySet<MemberFrame["type"]> = new Set([
+  "raft",
+  "entries",
+  "commands",
+  "read",
+  "read-reply",
+  "digests",
+]);
 
 /** Passes each frame from another member to the part that handles it, and wakes the ticker if the frame needs that. */
 export class FrameRouter {
@@ -30,13 +42,14 @@ export class FrameRouter {
 
   /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
   onFrame(connection: MemberConnection, frame: MemberFrame): void {
-    const { member, ticker, lost, leaderRoute, staleStores, update, onStatus } = this.#options;
-    // The connection already has the new status, so the duties must not catch up as if it had held during the sleep.
-    if (frame.type === "status") return update(() => onStatus(connection));
-    if (!isRoutine(frame)) ticker.wake();
+    const { member, ticker, lost, leaderRoute, staleStores, update } = this.#options;
+    if (frame.type === "status") return this.#onStatus(connection);
+    const isEvent = !isRoutine(frame);
+    if (isEvent && TRAFFIC.has(frame.type)) ticker.onRequest();
+    else if (isEvent) ticker.wake();
     switch (frame.type) {
       case "raft":
-        return this.#onRaftFrame(connection, frame);
+        return this.#onRaftFrame(connection, frame, isEvent);
       case "genesis":
         return update(() => member.formation.onGenesis(frame.entry));
       case "dissolve":
@@ -78,14 +91,25 @@ export class FrameRouter {
     }
   }
 
-  #onRaftFrame(connection: MemberConnection, frame: MemberFrame): void {
+  #onStatus(connection: MemberConnection): void {
+    const { ticker, update, onStatus, publishView } = this.#options;
+    // The connection already has the new status, so the duties must not catch up as if it had held during the sleep.
+    if (!connection.isStatusSteady) return update(() => onStatus(connection));
+    ticker.markTraffic();
+    onStatus(connection);
+    publishView();
+  }
+
+  #onRaftFrame(connection: MemberConnection, frame: MemberFrame, hasEntries: boolean): void {
     const { member, ticker } = this.#options;
     const { raftNode } = member;
     // Replies change no deadline of a leader that wakes for each heartbeat.
     if (raftNode?.sendsHeartbeats === true) return raftNode.onFrame(connection, frame);
-    ticker.catchUp();
+    // A caller waits for entries, so the duties and the timer are left to the next heartbeat.
+    if (hasEntries) ticker.catchUpRaft();
+    else ticker.catchUp();
     raftNode?.onFrame(connection, frame);
-    ticker.postpone();
+    if (!hasEntries) ticker.postpone();
   }
 }
 

@@ -2,14 +2,13 @@ import { queueMicrotask, type Scope, type Timer } from "../../env/index.ts";
 import type { Activity, MemberOptions } from "../driver/member-context.ts";
 import { TICK_MS, ticks, turnTicks } from "../driver/ticks.ts";
 import type { GroupMember } from "./group-member.ts";
+import { RecentEvents } from "./recent-events.ts";
 
-/** A group counts as idle after this time without an event. */
-const IDLE_TICKS = 1_000 / TICK_MS;
 /** Once a steady group has committed in this many turns in a row, a member counts several ticks in one turn, but no more than a heartbeat interval. */
 const LONG_TURN = { afterTurns: 8, ticks: 3 } as const;
-/** What an event started, such as a comparison of replicas, is over after this time. */
-const SETTLED_TICKS = 5_000 / TICK_MS;
-/** How often an idle member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
+/** Raft may be this far behind when a write starts. It gets the missed ticks later, and counts them as time that the disk took. */
+const BEHIND_TICKS_MAX = 150 / TICK_MS;
+/** How often a sleeping member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
 const DUTIES_MS = { watching: 1_000, settled: 5_000, hibernating: 30_000 } as const;
 /** A node with more groups than this runs the duties of hibernating ones less often. They only watch periods of many minutes. */
 const HIBERNATING = { groups: 25, slowdownMax: 4 } as const;
@@ -31,7 +30,10 @@ interface Deadlines {
 export interface TickerOptions
   extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing" | "compareEveryMs"> {
   readonly scope: Scope;
-  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy" | "isChanging" | "isWatching">;
+  readonly member: Pick<
+    GroupMember,
+    "raftNode" | "conditions" | "isBusy" | "isChanging" | "hasOpenWork" | "isWatching"
+  >;
   /**
    * Runs the duties.
    *
@@ -43,14 +45,19 @@ export interface TickerOptions
 }
 
 /**
- * A member's only timer. An active member runs on every tick, or on every few while commits are its only events. An idle one sleeps until the earliest of its
- * `Deadlines`, and counts the elapsed ticks when it wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its
- * pending input before any timeout expires.
+ * Decides when a member runs. An active member runs on every tick, or on every few while commits are its only events. A second after the last change, it
+ * sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it wakes. Time past the deadline is never counted, so a process that was
+ * blocked or frozen reads its pending input before any timeout expires.
+ *
+ * A member handles light traffic in its sleep (see `RecentEvents`). Only if that leaves work open for a whole tick does it tick, until the work is done.
  */
 export class Ticker implements Activity {
   readonly #options: TickerOptions;
   readonly #heartbeatTicks: number;
+  readonly #events = new RecentEvents();
   #timer: Timer | undefined;
+  /** Runs while a sleeping member has open work. Most work ends first, and `#timer` need not move for it. */
+  #workTimer: Timer | undefined;
   #dueMs = 0;
   /** The time up to which ticks have been counted. */
   #countedMs = 0;
@@ -59,8 +66,6 @@ export class Ticker implements Activity {
   /** The commit index at the last turn. */
   #commit = 0;
   #turnsWithCommit = 0;
-  /** Ticks since the last event. */
-  #quietTicks = 0;
   /** Ticks that Raft has received, and the duties have not. */
   #dutyTicks = 0;
   #lastDutiesMs = 0;
@@ -78,12 +83,12 @@ export class Ticker implements Activity {
   }
 
   get idleMs(): number {
-    return this.#isIdle ? this.#quietTicks * TICK_MS : 0;
+    return this.#isIdle ? this.#events.quietTicks * TICK_MS : 0;
   }
 
   /** Restarts the count. */
   restart(): void {
-    this.#quietTicks = 0;
+    this.#events.onChange();
     this.#dutyTicks = 0;
     this.#isAsleep = false;
     this.#isTurnLong = false;
@@ -100,8 +105,26 @@ export class Ticker implements Activity {
   /** Marks the group as active. The duties catch up on the next turn. */
   markActive(): void {
     this.#options.member.raftNode?.hibernation.wake();
-    this.#quietTicks = 0;
+    this.#events.onChange();
     if (this.#isAsleep) this.#resumeTicks();
+  }
+
+  /** Records traffic, which ends hibernation and makes the duties run every second. Safe during a Raft step. */
+  markTraffic(): void {
+    if (this.#events.isTrafficHeavy) return this.markActive();
+    this.#options.member.raftNode?.hibernation.wake();
+    const wasSettled = this.#events.isSettled;
+    this.#events.onTraffic();
+    if (!this.#isAsleep || !wasSettled) return;
+    this.#nextDutiesMs = Math.min(this.#nextDutiesMs, nextMultiple(this.#nowMs, DUTIES_MS.watching));
+    this.plan();
+  }
+
+  /** Like `markTraffic`, before a command, a read or entries are handled. A caller waits for those, so no duties run. */
+  onRequest(): void {
+    this.#options.member.raftNode?.hibernation.wake();
+    if (this.#isAsleep && this.#uncountedTicks > BEHIND_TICKS_MAX) this.catchUpRaft();
+    this.markTraffic();
   }
 
   #resumeTicks(): void {
@@ -123,9 +146,26 @@ export class Ticker implements Activity {
     this.markActive();
   }
 
-  /** Wakes a sleeping member that has become busy, whatever the cause. Safe during a Raft step. */
-  wakeIfBusy(): void {
-    if (this.#isAsleep && this.#options.member.isBusy) queueMicrotask(() => this.wake());
+  /** Makes sure that a sleeping member gets the ticks that its work needs, whatever started that work. Safe during a Raft step. */
+  watchWork(): void {
+    if (!this.#isAsleep) return;
+    const { member, scope, timers } = this.#options;
+    if (member.isChanging) {
+      this.markActive();
+      queueMicrotask(() => this.wake());
+    } else if (member.hasOpenWork) {
+      this.#workTimer ??= scope.after(this.#activeIntervalMs, () => this.#onWorkTimer(), timers);
+    } else {
+      this.#workTimer?.cancel();
+      this.#workTimer = undefined;
+    }
+  }
+
+  #onWorkTimer(): void {
+    this.#workTimer = undefined;
+    if (!this.#isAsleep || !this.#options.member.hasOpenWork) return;
+    this.#runTicksAndDuties(this.#takeElapsedTicks(), true);
+    this.#resumeTicks();
   }
 
   /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
@@ -133,6 +173,12 @@ export class Ticker implements Activity {
     if (!this.#isAsleep) return;
     const count = this.#takeElapsedTicks();
     if (count > 0) this.#runTicksAndDuties(count, this.#countedMs >= this.#nextDutiesMs);
+  }
+
+  /** Like `catchUp`, but leaves the duties for later. */
+  catchUpRaft(): void {
+    const count = this.#isAsleep ? this.#takeElapsedTicks() : 0;
+    if (count > 0) this.#runTicksAndDuties(count, false);
   }
 
   /** Moves the timer of a sleeping member, because a deadline may have changed. */
@@ -155,14 +201,20 @@ export class Ticker implements Activity {
   onHibernation(): void {
     const count = this.#takeElapsedTicks();
     this.#dutyTicks += count;
-    this.#quietTicks += count;
+    this.#events.tick(count);
     this.#countedMs = Math.max(this.#countedMs, this.#nowMs - TICK_MS);
     this.#scheduleDuties();
     this.#scheduleTick();
   }
 
   get #isIdle(): boolean {
-    return this.#quietTicks >= IDLE_TICKS && !this.#options.member.isBusy;
+    return this.#events.isQuiet && !this.#options.member.isBusy;
+  }
+
+  get #maySleep(): boolean {
+    const { member } = this.#options;
+    if (!this.#events.isCalm || member.isChanging) return false;
+    return (this.#isAsleep && this.#workTimer !== undefined) || !member.hasOpenWork;
   }
 
   /** The time between two turns of an active member. */
@@ -187,7 +239,7 @@ export class Ticker implements Activity {
     if (member.raftNode === undefined) return DUTIES_MS.watching * Math.ceil(this.#activeIntervalMs / TICK_MS / 2);
     const heartbeatMs = this.#heartbeatTicks * TICK_MS;
     if (!member.raftNode.isSteady) return heartbeatMs;
-    const isWatching = this.#quietTicks < SETTLED_TICKS || member.isWatching;
+    const isWatching = !this.#events.isSettled || member.isWatching;
     const slowdown = Math.min(HIBERNATING.slowdownMax, Math.ceil(this.#options.groupCount() / HIBERNATING.groups) || 1);
     const settledMs = member.raftNode.hibernation.isAsleep ? slowdown * DUTIES_MS.hibernating : DUTIES_MS.settled;
     return Math.max(heartbeatMs, Math.min(isWatching ? DUTIES_MS.watching : settledMs, compareEveryMs));
@@ -218,7 +270,7 @@ export class Ticker implements Activity {
     // The duties may have started work that needs ticks.
     if (!this.#isIdle) this.#options.member.raftNode?.hibernation.wake();
     const wasAsleep = this.#isAsleep;
-    this.#isAsleep = this.#isIdle;
+    this.#isAsleep = this.#maySleep;
     if (this.#isAsleep && !wasAsleep) this.#scheduleDuties();
     const { tick, heartbeat, election, lease, duties } = this.#deadlines;
     const atMs = Math.min(tick, heartbeat, election, lease, duties);
@@ -273,7 +325,7 @@ export class Ticker implements Activity {
 
   #runTicksAndDuties(count: number, hasDuties: boolean): void {
     if (this.#options.scope.isClosed) return;
-    this.#quietTicks += count;
+    this.#events.tick(count);
     try {
       this.#tickRaft(count);
       if (!hasDuties) return;

@@ -193,7 +193,7 @@ export class FailureWorld {
   }
 
   tick(name: Name): void {
-    this.member(name).runner.tick(1);
+    this.member(name).runner.tick(1, 1);
   }
 
   /** From now on all members are up, all frames arrive, and one member leads. */
