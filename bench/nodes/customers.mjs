@@ -1,13 +1,14 @@
-// Both sides of the machine-size benchmark: the same records in a state machine's Map, and in a collection. They use only the public API.
+// All sides of the machine-size benchmark: the same records in a state machine's Map, and in a collection. They use only the public API.
 import { built, nowUs } from "./measure.mjs";
 import { Steady } from "./steady.mjs";
 
-const { defineMachine, defineMap, Network } = await built("index.js");
+const { defineClassMachine, defineMachine, defineMap, Network } = await built("index.js");
 
 /** By default, a large state would need minutes of commands to reach its next snapshot. */
 const TUNING = { snapshotEveryEntries: 2_048 };
 const FILL_OPTIONS = { timeoutMs: 50_000 };
 const FILL_BATCH = 5_000;
+const CHUNK_RECORDS = 1_000;
 
 /** With its key, a record takes about 100 bytes in a snapshot. */
 function customer(id, balance = 0) {
@@ -20,7 +21,7 @@ function* batchFrom(from) {
   for (let id = from; id < from + FILL_BATCH; id++) yield [`large-${id}`, customer(id)];
 }
 
-const machine = defineMachine("customers", {
+const FUNCTIONS = {
   state: () => ({ customers: new Map() }),
   commands: {
     fill({ customers }, from) {
@@ -29,7 +30,37 @@ const machine = defineMachine("customers", {
     put: ({ customers }, [key, record]) => void customers.set(key, record),
   },
   queries: { size: ({ customers }) => customers.size },
-});
+};
+
+/** Replaces records instead of changing them, so a copy of the keys and references captures the state. */
+class CustomerTable {
+  #customers = new Map();
+
+  apply({ fill, put }) {
+    for (const [key, record] of put === undefined ? batchFrom(fill) : [put]) this.#customers.set(key, record);
+  }
+
+  query() {
+    return this.#customers.size;
+  }
+
+  snapshot() {
+    return chunksOf([...this.#customers.keys()], [...this.#customers.values()]);
+  }
+
+  restore(chunks) {
+    this.#customers = new Map();
+    for (const [keys, records] of chunks) {
+      for (const [at, key] of keys.entries()) this.#customers.set(key, records[at]);
+    }
+  }
+}
+
+function* chunksOf(keys, records) {
+  for (let at = 0; at < keys.length; at += CHUNK_RECORDS) {
+    yield [keys.slice(at, at + CHUNK_RECORDS), records.slice(at, at + CHUNK_RECORDS)];
+  }
+}
 
 /** Subclasses have `open(network, options)`, `fill(from)`, `put(key, record)` and `size()`. */
 class Customers extends Steady {
@@ -84,8 +115,19 @@ class Customers extends Steady {
 }
 
 export class InMachine extends Customers {
+  #machine;
+
+  constructor({ isClass, concurrentSnapshots, ...options }) {
+    super(options);
+    // Older builds reject the option, even if it is false.
+    const snapshots = concurrentSnapshots ? { concurrentSnapshots } : {};
+    this.#machine = isClass
+      ? defineClassMachine("customers", () => new CustomerTable(), snapshots)
+      : defineMachine("customers", { ...FUNCTIONS, ...snapshots });
+  }
+
   open(network, options) {
-    return network.groups.join("bench", { ...options, machine });
+    return network.groups.join("bench", { ...options, machine: this.#machine });
   }
 
   fill(from) {
