@@ -4,6 +4,7 @@ import { isChosen, type Plan, type Row, rowOf, WrongResult, warmUpMs } from "./h
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedSide, keyedGroup, startPeers } from "./keyed-sides.ts";
 import { ETCD, REDIS_REPLICATED } from "./peers.ts";
+import { sumOf } from "./processor.ts";
 
 /** With values of 1 KB, the state has 100 MB. */
 const KEYS = { full: 100_000, quick: 1_000 } as const;
@@ -11,7 +12,9 @@ const KEYS = { full: 100_000, quick: 1_000 } as const;
 const SKIPPED_WRITES = 32_000;
 const BULK_WRITES = 4_000;
 const SNAPSHOT_WAIT_MS_MAX = 120_000;
-const METRICS = { p50: "ms", p99: "ms", cpu: "us" } as const;
+/** Lets the work of the warm-up end before a quiet service is measured. */
+const LEAD_IN_MS = 2_000;
+const METRICS = { p50: "ms", p99: "ms", cpu: "us", timers: "timers" } as const;
 
 type Metric = keyof typeof METRICS;
 type Stats = Readonly<Record<Metric, number>>;
@@ -22,6 +25,8 @@ interface Load {
   readonly durationMs: number;
   /** A group's sample lasts until every member has saved a snapshot, and the servers compact once in the same time. */
   readonly hasSnapshot?: boolean;
+  /** So few writes that what happens between them counts. Two groups also compare their timers. */
+  readonly isQuiet?: boolean;
   /** Every application process blocks its event loop. */
   readonly block?: { readonly ms: number; readonly everyMs: number };
   /** The floor and the goal of a metric, by peer. */
@@ -30,6 +35,9 @@ interface Load {
 
 const AGAINST_ETCD = { [ETCD]: { p99: [0.5, 1.5], cpu: [1.3, 3] } } as const;
 const LOADS: readonly Load[] = [
+  // The last write is a whole interval before the end, so each write is charged with one interval.
+  { case: "rate-1", perSecond: 1, durationMs: 5_950, isQuiet: true, targets: {} },
+  { case: "rate-10", perSecond: 10, durationMs: 1_990, isQuiet: true, targets: {} },
   { case: "rate-200", perSecond: 200, durationMs: 4_000, targets: AGAINST_ETCD },
   {
     case: "busy-host",
@@ -83,6 +91,7 @@ async function peersOf(plan: Plan, hosts: Hosts): Promise<readonly Side[]> {
 /** @param sides - ours comes first */
 async function* compare(given: Load, plan: Plan, sides: readonly Side[]): AsyncGenerator<Row> {
   const load = plan.isQuick ? { ...given, durationMs: 300, hasSnapshot: false } : given;
+  if (load.isQuiet === true && !plan.isQuick) await sleep(LEAD_IN_MS);
   const samples = sides.map((): Stats[] => []);
   if (load.hasSnapshot === true) for (const side of sides) await writeUntilSnapshot(side);
   for (let repeat = 0; repeat < plan.repeats; repeat++) {
@@ -93,8 +102,9 @@ async function* compare(given: Load, plan: Plan, sides: readonly Side[]): AsyncG
       samples[at]?.push(figures);
     }
   }
-  for (const [at, { name: peerName, peer = "" }] of sides.entries()) {
+  for (const [at, { name: peerName, peer = "", members }] of sides.entries()) {
     for (const metric of at === 0 ? [] : (Object.keys(METRICS) as Metric[])) {
+      if (metric === "timers" && (load.isQuiet !== true || members === undefined)) continue;
       const [ratio, goal] = load.targets[peer]?.[metric] ?? [];
       const target = ratio === undefined ? undefined : { ratio };
       const what = { bench: "steady", case: load.case, metric, unit: METRICS[metric], peerName, target, goal };
@@ -118,6 +128,7 @@ async function sample(
   await sleep(load.hasSnapshot === true ? 500 : 100);
   const hasSaved = awaitsSnapshot ? await watchSnapshots(members) : undefined;
   for (const application of applications) await application.call("block", load.block);
+  const timersBefore = await timersOf(side);
   const before = await meter();
   const startMs = performance.now();
   await writer.call("startSteady", load.perSecond);
@@ -125,11 +136,20 @@ async function sample(
   await Promise.all([sleep(durationMs), compaction && sleep(durationMs / 3).then(() => writer.call("compact"))]);
   while ((await hasSaved?.()) === false) await sleep(500);
   const tookMs = performance.now() - startMs;
-  const { p50, p99 } = await writer.call<Omit<Stats, "cpu">>("stopSteady");
+  const { p50, p99 } = await writer.call<Pick<Stats, "p50" | "p99">>("stopSteady");
   const after = await meter();
+  const writes = after.operations - before.operations;
+  const timers = ((await timersOf(side)) - timersBefore) / writes;
   for (const application of applications) await application.call("block");
-  const cpu = ((after.processorUs ?? Number.NaN) - (before.processorUs ?? 0)) / (after.operations - before.operations);
-  return { tookMs, figures: { p50, p99, cpu } };
+  const cpu = ((after.processorUs ?? Number.NaN) - (before.processorUs ?? 0)) / writes;
+  return { tookMs, figures: { p50, p99, cpu, timers } };
+}
+
+/** The timers that the members of a group have started so far. 0 for a server. */
+async function timersOf({ members = [] }: Side): Promise<number> {
+  const counts = await Promise.all(members.map((member) => member.call<number>("timersStarted")));
+  if (counts.includes(0)) throw new WrongResult("a member loaded mosaik before its timers could be counted");
+  return sumOf(counts);
 }
 
 /** Brings a group to the start of its snapshot cycle, where each sample leaves it too. */

@@ -1,9 +1,20 @@
 // The workload of the steady benchmark.
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers";
 import { countOperations } from "./measure.mjs";
 
 const VALUE = "v".repeat(1_000);
 /** etcd allows 128 operations in a transaction. */
 const BULK = { keys: 125, inFlight: 8 };
+
+// mosaik keeps the `setTimeout` that `node:timers` has when it is loaded. The workload uses the global one, which is not counted.
+let timersStarted = 0;
+const startTimer = timers.setTimeout;
+timers.setTimeout = Object.assign((...call) => {
+  timersStarted++;
+  return startTimer(...call);
+}, startTimer);
+syncBuiltinESMExports();
 
 /** Subclasses have `set(key, value)` and `setAll(pairs)`. Clients of servers also have `compact()`. */
 export class Steady {
@@ -59,6 +70,11 @@ export class Steady {
     countOperations(times.length);
     const at = (share) => times[Math.ceil(share * times.length) - 1];
     return { p50: at(0.5), p99: at(0.99), max: at(1) };
+  }
+
+  /** How many timers mosaik has started in this process. */
+  timersStarted() {
+    return timersStarted;
   }
 
   /** Blocks the event loop periodically, or stops that. It waits instead of computing, so that busy applications do not compete for cores. */
