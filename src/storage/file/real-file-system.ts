@@ -113,7 +113,8 @@ class RealFile implements OpenFile {
       await this.#runSystemCall({
         calls: [["write", this.#descriptor, position + at, FILL_BYTES]],
         bytes: bytes.subarray(at, at + JOB_BYTES_MAX),
-        isBulk: this.#unsyncedBytes > BULK_BYTES,
+        // The rest of a large file stays out of the log's queue, even right after a sync.
+        isBulk: Math.max(this.#unsyncedBytes, position) > BULK_BYTES,
       });
     }
   }

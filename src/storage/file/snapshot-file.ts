@@ -18,6 +18,8 @@ const VERSION = 1;
 /** Magic, version, chunk size, id, index, term, length of the configuration, and a checksum over the head and the configuration. */
 const HEAD_BYTES = 8 + 4 + 4 + 16 + 8 + 8 + 4 + 4;
 const SUM_BYTES = 4;
+/** A file is synced in pieces of this size, because the log's syncs wait while the disk works off a large one. */
+const SYNC_BYTES = 8 * 1024 * 1024;
 
 /** The folder that snapshots are written to. */
 export interface SnapshotFolder {
@@ -59,6 +61,10 @@ export class SnapshotFileWriter {
   #ended: SnapshotRef | undefined;
   #chunks = 0;
   #position: number;
+  /** The position at which the last sync of a piece started. */
+  #syncedPosition = 0;
+  /** The sync of a piece that is in flight. A failed one stays here, because a later sync would not report the loss again. */
+  #syncing: Promise<void> | undefined;
 
   private constructor(folder: SnapshotFolder, file: OpenFile, id: string, place: SnapshotPlace) {
     this.#options = folder;
@@ -102,6 +108,7 @@ export class SnapshotFileWriter {
     if (this.#ended !== undefined) return this.#ended;
     const bytes = this.#chunks * LIMITS.snapshotChunkBytes + this.#filled;
     if (this.#filled > 0) await this.#writeChunk();
+    await this.#syncing;
     await this.#file.syncData();
     const path = `${this.#options.folder}/${snapshotName(this.id)}`;
     await this.#options.files.rename(this.#file.path, path);
@@ -145,6 +152,17 @@ export class SnapshotFileWriter {
     this.#position += end;
     this.#chunks++;
     this.#filled = 0;
+    if (this.#syncing === undefined && this.#position - this.#syncedPosition >= SYNC_BYTES) this.#startSync();
+  }
+
+  /** Writes do not wait for it, because commands may be paused until the state is written. */
+  #startSync(): void {
+    this.#syncedPosition = this.#position;
+    this.#syncing = this.#file.syncData().then(() => {
+      this.#syncing = undefined;
+    });
+    // `end` reports a failure.
+    this.#syncing.catch(() => undefined);
   }
 }
 
