@@ -198,7 +198,8 @@ scenario("a sole member does not count its sleep as time that its disk took", as
   const disk = new FileDisk(nodes.world.random.fork("disk"));
   const [group] = (await nodes.join(["ada"], { expect: 1 }, { disk })) as [Counters];
   await group.execute({ add: 1 });
-  await nodes.sleep(24_500 - nodes.nowMs());
+  // The duties run at whole seconds, and the member does not hibernate yet.
+  await nodes.sleep(2_950 - (nodes.nowMs() % 1_000));
   disk.stick();
   const call = group.execute({ add: 1 });
   const isReported = (): boolean =>
@@ -209,5 +210,5 @@ scenario("a sole member does not count its sleep as time that its disk took", as
   const tookMs = await msOf(nodes, nodes.until(isReported));
   disk.unstick();
   await call;
-  ok(tookMs >= 2_800 && tookMs <= 4_100, `${tookMs} ms`);
+  ok(tookMs >= 2_800 && tookMs <= 3_100, `${tookMs} ms`);
 });
