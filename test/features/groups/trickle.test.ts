@@ -202,12 +202,8 @@ scenario("a sole member does not count its sleep as time that its disk took", as
   await nodes.sleep(2_950 - (nodes.nowMs() % 1_000));
   disk.stick();
   const call = group.execute({ add: 1 });
-  const isReported = (): boolean =>
-    nodes
-      .network("ada")
-      .status()
-      .problems.some(({ code }) => code === "storage-stuck");
-  const tookMs = await msOf(nodes, nodes.until(isReported));
+  const isStuck = (): boolean => /^mosaik_group_storage_stuck\{.*\} 1$/m.test(nodes.network("ada").metrics());
+  const tookMs = await msOf(nodes, nodes.until(isStuck));
   disk.unstick();
   await call;
   ok(tookMs >= 2_800 && tookMs <= 3_100, `${tookMs} ms`);
