@@ -11,11 +11,11 @@ import {
   ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
-import { encodeMessagePack } from "../wire/index.ts";
 import { differenceOf, oneLine } from "./describe-difference.ts";
 import { emittedSince } from "./history-values.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
 import { checkRunOptions, type Generate } from "./run-options.ts";
+import { type SnapshotReading, startReading } from "./snapshot-reading.ts";
 
 const RUNS = 500;
 /** Commands that the first copy runs before the second one runs them, so that their clocks differ. */
@@ -29,8 +29,6 @@ const BATCHED_RUNS_MAX = 500;
 const QUERIES_AFTER_RESTORE = 25;
 /** How many commands run between two chunks of a concurrent snapshot. */
 const COMMANDS_PER_CHUNK = 10;
-const CAPTURE_RULE = "`snapshot` must capture the whole state before it returns";
-const FREEZE_RULE = "commands must get each value from the state's own methods";
 
 /** A query, and the first copy's result. */
 interface Reading {
@@ -127,6 +125,7 @@ class MachineCheck {
         if (done === half) this.#checkSnapshotRestore(done);
       });
     }
+    this.#checkBatchesDuringSnapshots();
     if (runtimeOf(this.#machine).batchAcrossCalls !== true) return;
     for (const sizeMax of BATCH_SIZES_MAX) this.#checkBatchingMatchesSingle(sizeMax);
     const { count, thrown } = this.#batches;
@@ -137,27 +136,35 @@ class MachineCheck {
       );
   }
 
-  /** With `concurrentSnapshots`, it slowly reads a snapshot meanwhile, which must show none of these commands. */
   #runRound(done: number, count: number): Step[] {
-    const [expected, captured] = [this.#state, this.#first.capture()];
-    const chunks = captured?.chunks[Symbol.iterator]();
-    const read: Uint8Array[] = [];
-    const readChunk = (): boolean => {
-      const next = chunks?.next();
-      if (next === undefined || next.done === true) return false;
-      return read.push(encodeMessagePack(next.value, 2, "state").bytes) > 0;
-    };
+    const reading = startReading(this.#first);
     const steps = Array.from({ length: count }, (_, at) => {
-      if (at % COMMANDS_PER_CHUNK === COMMANDS_PER_CHUNK - 1 && captured?.isAborted === false) readChunk();
+      if (at % COMMANDS_PER_CHUNK === COMMANDS_PER_CHUNK - 1) reading?.readChunk();
       return this.#runRandomCommand(done + at + 1);
     });
-    if (captured === undefined || captured.isAborted) return steps;
-    while (readChunk());
-    captured.release();
-    const rule = captured.plainState === undefined ? CAPTURE_RULE : FREEZE_RULE;
-    const what = `with \`concurrentSnapshots\`, ${rule}, but commands ${done + 1} to ${done + count} changed an earlier snapshot`;
-    this.#assertSameState(expected, read, what);
+    this.#checkReading(reading, `commands ${done + 1} to ${done + count}`);
     return steps;
+  }
+
+  /** `executeMany` reaches `applyBatch` without `batchAcrossCalls` too. */
+  #checkBatchesDuringSnapshots(): void {
+    if (!this.#first.hasConcurrentBatches) return;
+    const copy = new MachineCopy(this.#machine);
+    for (let done = 0; done < this.#batched.length; done += COMMANDS_PER_CHUNK) {
+      const reading = startReading(copy);
+      const batch = asOneCall(this.#batched.slice(done, done + COMMANDS_PER_CHUNK));
+      copy.applyBatch(batch, resultOf, () => {});
+      this.#checkReading(reading, `\`applyBatch\` for commands ${done + 1} to ${done + batch.length}`);
+    }
+  }
+
+  /** Reads the rest of a snapshot, which must show none of the commands that have run meanwhile. */
+  #checkReading(reading: SnapshotReading | undefined, commands: string): void {
+    if (reading === undefined) return;
+    if (reading.refusal !== undefined)
+      throw this.#errorWithSeed(`\`concurrentSnapshots\` has no effect before ${commands}, because ${reading.refusal}`);
+    const what = `with \`concurrentSnapshots\`, ${reading.rule}, but ${commands} changed an earlier snapshot`;
+    this.#assertSameState(reading.expected, reading.finish(), what);
   }
 
   #checkBatchingMatchesSingle(sizeMax: number): void {

@@ -18,8 +18,8 @@ export interface CapturedState {
   readonly chunks: Iterable<unknown>;
   /** Stands for the result of `plainState`, if the state machine has that. */
   readonly plainState?: object;
-  /** The state could not be kept as it was, so reading it throws. */
-  readonly isAborted: boolean;
+  /** Why the state could not be kept as it was, from the start or later. It cannot be read then. */
+  readonly abortReason: string | undefined;
   /** Must be called, even if nothing was read. Idempotent. */
   release(): void;
 }
@@ -39,7 +39,7 @@ export function checkConcurrentSnapshots({ concurrentSnapshots = false }: Snapsh
 
 /** Calls a `snapshot` that captures its state. If it throws, reading the chunks does, as for any other snapshot. */
 export function captureByCalling(snapshot: () => Iterable<unknown>): CapturedState {
-  const fixed = { isAborted: false, release: () => {} };
+  const fixed = { abortReason: undefined, release: () => {} };
   try {
     // An iterable may capture its state only when it is asked for its iterator.
     const iterator = snapshot()[Symbol.iterator]();

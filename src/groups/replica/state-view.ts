@@ -4,7 +4,7 @@ import type { Replica } from "./replica.ts";
 export interface StateView extends Pick<Replica, "index" | "position" | "shapeVersion" | "plainFields"> {
   /** Entries may be applied once `chunks` has been called. Otherwise none may, until the view is released. */
   readonly isCaptured: boolean;
-  /** See `CapturedState.isAborted`. */
+  /** See `CapturedState.abortReason`. */
   readonly isAborted: boolean;
   /** Undefined for a custom snapshot. */
   readonly plainState: object | undefined;
@@ -20,7 +20,8 @@ export interface StateView extends Pick<Replica, "index" | "position" | "shapeVe
 /** @param mayCapture - use `concurrentSnapshots`, if the state machine has it */
 export function stateViewOf(replica: Replica, mayCapture = false): StateView {
   const { index, position, shapeVersion, plainFields, machine } = replica;
-  const captured = mayCapture ? replica.capture() : undefined;
+  const tried = mayCapture ? replica.capture() : undefined;
+  const captured = tried?.abortReason === undefined ? tried : undefined;
   return {
     index,
     position,
@@ -28,7 +29,7 @@ export function stateViewOf(replica: Replica, mayCapture = false): StateView {
     plainFields,
     isCaptured: captured !== undefined || replica.capturesState,
     get isAborted() {
-      return captured?.isAborted === true;
+      return captured?.abortReason !== undefined;
     },
     plainState: captured?.plainState ?? machine.plainState?.(),
     messages: machine.outbox?.captureMessages(),

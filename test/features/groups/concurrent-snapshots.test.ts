@@ -98,6 +98,29 @@ it("`checkMachine` finds a command that changes an earlier snapshot", () => {
     throws(() => check(machine), /`snapshot` must capture the whole state before it returns/);
 });
 
+it("`checkMachine` runs `applyBatch` during a snapshot too, and says why the option has no effect", () => {
+  class Batching extends Ledger {
+    applyBatch(commands: readonly Command[]): void {
+      (this.accounts.get(0) as Account).cents += commands.length;
+    }
+  }
+  const options = { commands: () => ({ pay: 0 }), runs: 30 };
+  throws(
+    () =>
+      checkMachine(
+        asClass(() => new Batching()),
+        options,
+      ),
+    /but `applyBatch` for commands 1 to 10 changed/,
+  );
+  const frozen = (size: number) => {
+    const accounts = () => new Map(Array.from({ length: size }, (_, id) => [id, { cents: 0 }]));
+    return functions(1, undefined, { state: () => ({ accounts: Object.freeze(accounts()) }) });
+  };
+  checkMachine(frozen(128), options);
+  throws(() => checkMachine(frozen(129), options), /has no effect .* because a large Map is frozen/);
+});
+
 async function bankOf(nodes: Nodes, machine: AnyMachine, count: number) {
   const service = serviceOf(nodes, 3);
   const deploy = async (name: string, build = machine) => (await service.deploy(name, build)) as unknown as Bank;

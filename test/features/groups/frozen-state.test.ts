@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { it } from "node:test";
 import { runInNewContext } from "node:vm";
 import { SeededRandom } from "../../../src/env/index.ts";
-import { type FrozenState, StateFreezer } from "../../../src/groups/machine/plain/frozen-state.ts";
+import { StateFreezer } from "../../../src/groups/machine/plain/frozen-state.ts";
 import { plainChunks } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import { contentDigest } from "../../../src/groups/replica/content-digest.ts";
 import { encodeMessagePack } from "../../../src/wire/index.ts";
@@ -35,7 +35,7 @@ function run(seed: string, used: Set<PropertyKey>): void {
     }
   };
   const readings = [0, 1].map((which) => {
-    const frozen = freezer.freeze(state, which === 1 && random.below(3) === 0 ? 0 : undefined) as FrozenState;
+    const frozen = freezer.freeze(state, which === 1 && random.below(3) === 0);
     const reading = { frozen, expected: snapshotOf(twin), digest: digestOf(twin), chunks: plainChunks(frozen.root) };
     runCommands();
     return { ...reading, read: [] as string[] };
@@ -70,7 +70,7 @@ it("each way to get a key or a value from a Map saves it first", () => {
     for (const at of [0, 1]) {
       const all = new Map<unknown, unknown>([...mapOf(200)].map(([id, value]) => [id === 1 ? id : { id }, value]));
       const [expected, freezer] = [snapshotOf({ all }), new StateFreezer()];
-      const frozen = freezer.freeze({ all }) as FrozenState;
+      const frozen = freezer.freeze({ all });
       freezer.runCommand(() => Object.assign(Object(reach(all, 1, at)), { id: "changed" }));
       ok(snapshotOf(frozen.root) === expected, String(name));
     }
@@ -80,7 +80,7 @@ it("each way to get a key or a value from a Map saves it first", () => {
 it("a guarded Map behaves as always, and keeps no trace", () => {
   const [all, freezer] = [mapOf(200), new StateFreezer()];
   const first = all.get(0);
-  const frozen = freezer.freeze({ all }) as FrozenState;
+  const frozen = freezer.freeze({ all });
   freezer.runCommand(() => {
     equal(all.get(0), first);
     deepEqual([structuredClone(all), all, Object.keys(all)], [mapOf(200), mapOf(200), []]);
@@ -107,15 +107,18 @@ it("a state is not frozen if it is mostly outside of Maps, is not plain data, or
     Object.freeze(mapOf(200)),
     runInNewContext(withNewMethod),
   ])
-    equal(new StateFreezer().freeze({ guardable, value }), undefined);
+    ok(new StateFreezer().freeze({ guardable, value }).abortReason);
   deepEqual(Reflect.ownKeys(guardable), []);
-  ok(new StateFreezer().freeze({ value: runInNewContext(withNewMethod.replace(/^.*?;/, "")) }));
+  equal(
+    new StateFreezer().freeze({ value: runInNewContext(withNewMethod.replace(/^.*?;/, "")) }).abortReason,
+    undefined,
+  );
 });
 
 it("a command that reads too much runs as usual and aborts the freeze, but a query does not", () => {
   const [all, freezer] = [mapOf(50_000), new StateFreezer()];
-  const frozen = freezer.freeze({ all }) as FrozenState;
-  deepEqual([[...all.values()].length, frozen.isAborted], [all.size, false]);
-  deepEqual([freezer.runCommand(() => [...all.values()]).length, frozen.isAborted], [all.size, true]);
+  const frozen = freezer.freeze({ all });
+  deepEqual([[...all.values()].length, frozen.abortReason !== undefined], [all.size, false]);
+  deepEqual([freezer.runCommand(() => [...all.values()]).length, frozen.abortReason !== undefined], [all.size, true]);
   throws(() => snapshotOf(frozen.root), /no longer frozen/);
 });

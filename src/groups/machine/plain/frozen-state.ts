@@ -26,15 +26,15 @@ export class StateFreezer {
     return this.#frozen.size > 0;
   }
 
-  /** @returns undefined if too much of the state is outside of large `Map`s, or if it is not plain data */
-  freeze(state: object, copiedMapSizeMax = COPIED_MAP_SIZE_MAX): FrozenState | undefined {
-    const frozen: FrozenState = new FrozenState(this.#guards, copiedMapSizeMax, () => {
+  /** The result is already aborted if this state cannot be frozen. @param isStrict - guard small `Map`s too */
+  freeze(state: object, isStrict = false): FrozenState {
+    const frozen: FrozenState = new FrozenState(this.#guards, isStrict, () => {
       this.#frozen.delete(frozen);
       if (!this.isActive) this.#guards.clear();
     });
     this.#frozen.add(frozen);
     frozen.root = frozen.save(state) as object;
-    return frozen.isAborted ? undefined : frozen;
+    return frozen;
   }
 
   /** Every command must run here while the freezer is active. */
@@ -61,10 +61,10 @@ export class StateFreezer {
 export class FrozenState {
   /** Reads like the state. Its large `Map`s are stand-ins that can only be iterated, and throw once this is released. */
   root!: object;
-  /** A command has reached too much, or something that cannot be copied. */
-  isAborted = false;
+  /** Why the state could not be kept frozen. */
+  abortReason: string | undefined;
   readonly #guards: MapGuards;
-  readonly #copiedMapSizeMax: number;
+  readonly #isStrict: boolean;
   readonly #onReleased: () => void;
   /** The old form of each object that a command may have changed. It is by identity, because an object may be in several places. */
   readonly #saved = new Map<object, object>();
@@ -73,9 +73,9 @@ export class FrozenState {
   #left: number = BUDGET.values;
   #isReleased = false;
 
-  constructor(guards: MapGuards, copiedMapSizeMax: number, onReleased: () => void) {
+  constructor(guards: MapGuards, isStrict: boolean, onReleased: () => void) {
     this.#guards = guards;
-    this.#copiedMapSizeMax = copiedMapSizeMax;
+    this.#isStrict = isStrict;
     this.#onReleased = onReleased;
   }
 
@@ -87,8 +87,8 @@ export class FrozenState {
   save(value: object): unknown {
     try {
       return this.#copy(value, true, 0);
-    } catch {
-      return this.#abort();
+    } catch (cause) {
+      return this.#abort(cause);
     }
   }
 
@@ -100,8 +100,8 @@ export class FrozenState {
     this.#onReleased();
   }
 
-  #abort(): undefined {
-    this.isAborted = true;
+  #abort(cause: unknown): undefined {
+    this.abortReason = cause instanceof Error ? cause.message : "a getter threw";
     this.release();
   }
 
@@ -111,11 +111,16 @@ export class FrozenState {
     const saved = this.#saved.get(value);
     if (saved !== undefined) return saved;
     const kind = kindOf(value);
-    if (kind === undefined || depth >= LIMITS.valueDepthMax) throw new TypeError("the state is not plain data");
-    const isLarge = kind === "map" && (value as AnyMap).size > this.#copiedMapSizeMax;
+    if (kind === undefined || depth >= LIMITS.valueDepthMax)
+      throw new TypeError("the state is not plain data, or is nested too deeply");
+    const isLarge = kind === "map" && this.#isLarge(value as AnyMap);
     const copy = isLarge ? this.#standInFor(value as AnyMap) : this.#copyObject(value, kind, isKept, depth + 1);
     if (isKept || isLarge) this.#saved.set(value, copy);
     return copy;
+  }
+
+  #isLarge(map: AnyMap): boolean {
+    return map.size > COPIED_MAP_SIZE_MAX || (this.#isStrict && map.size > 0 && this.#guards.canAdd(map));
   }
 
   #copyObject(value: object, kind: PlainKind, isKept: boolean, depth: number): object {
@@ -174,7 +179,8 @@ export class FrozenState {
 
   #spend(values: number): void {
     this.#left -= values;
-    if (this.#left < 0) throw new RangeError("too much of the state to copy in one step");
+    if (this.#left < 0)
+      throw new RangeError("too much of the state is outside of large Maps, or a command has read too much of it");
   }
 
   /** Guards a large `Map`. @returns a `Map` whose iterators yield copies of its present entries */
@@ -202,7 +208,7 @@ export class FrozenState {
     try {
       return this.#copy(value, false, 0);
     } catch (cause) {
-      this.#abort();
+      this.#abort(cause);
       throw cause;
     }
   }

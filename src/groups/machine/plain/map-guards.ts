@@ -25,10 +25,15 @@ export class MapGuards {
     this.#handOut = handOut;
   }
 
-  /** @throws if the map has a method that is not known here, or cannot be extended */
+  /** False for a map that is frozen or has its own properties, as those of Immer do. */
+  canAdd(map: AnyMap): boolean {
+    return this.#guarded.has(map) || (Object.isExtensible(map) && Reflect.ownKeys(map).length === 0);
+  }
+
+  /** @throws unless `canAdd`, and if the map has a method that is not known here */
   add(map: AnyMap): void {
     if (this.#guarded.has(map)) return;
-    if (Reflect.ownKeys(map).length > 0) throw new TypeError("a Map has its own properties");
+    if (!this.canAdd(map)) throw new TypeError("a large Map is frozen, or has its own properties");
     const methods = this.#methodsOf(Object.getPrototypeOf(map));
     for (const [name, value] of methods)
       Object.defineProperty(map, name, { value, configurable: true, writable: true });
