@@ -86,7 +86,7 @@ export class SyncProvider {
     this.#sessions.delete(connection);
   }
 
-  /** Called every tick. Keeps the snapshots of sessions open, and releases what is no longer used. */
+  /** Called with the member's duties. Keeps the snapshots of sessions open, and releases what is no longer used. */
   tick(): void {
     if (this.#sessions.size === 0 && this.#states.size === 0) return;
     const nowUs = this.#nowUs();
