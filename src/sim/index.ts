@@ -9,6 +9,7 @@
  */
 export type { Faults } from "./background-faults.ts";
 export {
+  type LinkOptions,
   type Scenario,
   type Sim,
   type SimApp,

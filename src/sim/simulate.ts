@@ -6,6 +6,7 @@ import { HistoryChecker } from "./history-checker.ts";
 import type { NetworkFault } from "./network-faults.ts";
 import { type RunReport, verdictOf } from "./report.ts";
 import { AppNode } from "./sim-app.ts";
+import type { LinkSpeed } from "./simulated-links.ts";
 import { type SimulatedNode, Simulation } from "./simulation.ts";
 import { writeTraceEvents } from "./trace-events.ts";
 
@@ -41,6 +42,16 @@ export interface SimApp<App> extends SimNode {
   run<Result>(work: (app: App) => Result | Promise<Result>): Promise<Result>;
 }
 
+/** The options of `sim.link`. */
+export type LinkOptions = {
+  /** The delay in each direction, which is half of a round trip. It is added to `faults.delayMs`. Default 0. */
+  readonly delayMs?: number | undefined;
+  /** The bandwidth in each direction, in megabits per second. Default: no limit. */
+  readonly mbitPerSecond?: number | undefined;
+  /** Sets only the direction from the first side to the second. Default false. */
+  readonly oneWay?: boolean | undefined;
+};
+
 /** The simulated environment of one run. Use it to start nodes and inject faults. */
 export interface Sim {
   /** Starts a node that knows the addresses of all nodes started before it. */
@@ -75,6 +86,14 @@ export interface Sim {
   /** Heals all partitions. */
   heal(): void;
   /**
+   * Sets the delay and bandwidth between each node of one side and each node of the other, until you set them again. All connections between two
+   * nodes share the bandwidth of each direction. Restarts and `heal` do not change a link.
+   *
+   * @example
+   * sim.link(branch, [ada, bob], { delayMs: 75, mbitPerSecond: 20 }); // a round trip takes 150 ms
+   */
+  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: LinkOptions): void;
+  /**
    * Waits in virtual time, while all nodes run. The wait belongs to no node, so it continues after a crash: in a node's
    * own code, use `network.clock.sleep`.
    */
@@ -106,6 +125,7 @@ export type SimulateOptions = {
 const SEEDS = 10;
 const ELECT_MS = 20_000;
 const ONLINE_MS = 60_000;
+const BYTES_PER_MBIT = 125_000;
 
 /**
  * Runs a scenario once for each seed, on virtual time, in any test runner. Raft's invariants are checked after every event, and linearizability at
@@ -286,10 +306,9 @@ export class Director implements Sim {
   }
 
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: Options<{ oneWay: boolean }> = {}): void {
-    const [senders, receivers] = [from, to].map((side) => new Set(this.#addressesOf(side))) as [
-      Set<string>,
-      Set<string>,
-    ];
+    const [senders, receivers] = [from, to].map(
+      (side) => new Set(this.#nodesOf(side).map(({ address }) => address)),
+    ) as [Set<string>, Set<string>];
     const isOneWay = options.oneWay === true;
     const disturbance: NetworkFault = {
       kind: isOneWay ? "cut-one-way" : "cut",
@@ -312,6 +331,19 @@ export class Director implements Sim {
     this.#cuts.clear();
   }
 
+  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: LinkOptions): void {
+    const speed = linkSpeedOf(options);
+    const [senders, receivers] = [this.#nodesOf(from), this.#nodesOf(to)];
+    const { links, trace } = this.simulation;
+    trace.add("sim", `links ${senders.map(({ name }) => name)} to ${receivers.map(({ name }) => name)}`);
+    for (const sender of senders) {
+      for (const receiver of receivers) {
+        links.set(sender.name, receiver.name, speed);
+        if (options.oneWay !== true) links.set(receiver.name, sender.name, speed);
+      }
+    }
+  }
+
   sleep(ms: number): Promise<void> {
     return this.simulation.sleep(ms);
   }
@@ -328,10 +360,23 @@ export class Director implements Sim {
     return this.#members.get(node) ?? this.simulation.node(node.name);
   }
 
-  #addressesOf(side: OneOrMore<SimNode>): string[] {
+  #nodesOf(side: OneOrMore<SimNode>): SimulatedNode[] {
     const nodes: readonly SimNode[] = Array.isArray(side) ? side : [side as SimNode];
-    return nodes.map((node) => this.nodeOf(node).address);
+    return nodes.map((node) => this.nodeOf(node));
   }
+}
+
+/** @throws `bad-option` that names the field */
+function linkSpeedOf(options: LinkOptions): LinkSpeed {
+  checkFields(options, "options", ["delayMs", "mbitPerSecond", "oneWay"]);
+  const { delayMs = 0, mbitPerSecond = Number.POSITIVE_INFINITY, oneWay = false } = options;
+  const shown = (value: unknown): string => (typeof value === "number" ? String(value) : kindOf(value));
+  if (!Number.isFinite(delayMs) || delayMs < 0)
+    throw badOption("delayMs", `must be a non-negative number, got ${shown(delayMs)}`);
+  if (typeof mbitPerSecond !== "number" || !(mbitPerSecond > 0))
+    throw badOption("mbitPerSecond", `must be a positive number, got ${shown(mbitPerSecond)}`);
+  if (typeof oneWay !== "boolean") throw badOption("oneWay", `must be a boolean, got ${kindOf(oneWay)}`);
+  return { delayUs: Math.round(delayMs * 1000), bytesPerSecond: mbitPerSecond * BYTES_PER_MBIT };
 }
 
 class Member<M extends AnyMachine> implements SimMember<M> {

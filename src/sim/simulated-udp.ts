@@ -5,6 +5,7 @@ import type { LoadSearch } from "../rendezvous/index.ts";
 import { startSearch as mdns } from "../rendezvous/mdns/index.ts";
 import { type Address, formatAddress, type HostInterface, MemoryDatagrams, parseAddress } from "../transport/index.ts";
 import type { NetworkFaults } from "./network-faults.ts";
+import type { SimulatedLinks } from "./simulated-links.ts";
 
 /** Network faults name nodes by `host:port`, and simulated nodes listen on this port by default. */
 const NODE_PORT = 7_000;
@@ -17,10 +18,11 @@ export class SimulatedUdp {
     { address: parseAddress(address)?.host ?? address, prefixBits: 24 },
   ];
 
-  constructor(faults: NetworkFaults) {
+  constructor(faults: NetworkFaults, links: SimulatedLinks) {
     this.wire = new MemoryDatagrams((fromHost, toHost) => {
       const [from, to] = [formatAddress(fromHost, NODE_PORT), formatAddress(toHost, NODE_PORT)];
-      return faults.isBlocked(from, to) ? undefined : faults.delayUs(from, to);
+      if (faults.isBlocked(from, to)) return undefined;
+      return faults.delayUs(from, to) + (links.between(from, to)?.delayUs ?? 0);
     });
   }
 

@@ -27,6 +27,7 @@ import { GroupInvariants, type RunInvariantName, RunViolation } from "./group-in
 import { type DelayRange, NetworkFaults } from "./network-faults.ts";
 import type { RunReport } from "./report.ts";
 import { SimulatedDns } from "./simulated-dns.ts";
+import { SimulatedLinks } from "./simulated-links.ts";
 import { SimulatedNat } from "./simulated-nat.ts";
 import { SimulatedUdp } from "./simulated-udp.ts";
 import { Timeline } from "./timeline.ts";
@@ -99,6 +100,10 @@ export class Simulation {
   readonly timeline: Timeline | undefined;
   readonly faults = new FaultCounter();
   readonly networkFaults: NetworkFaults;
+  readonly links = new SimulatedLinks(
+    () => this.world.nowUs,
+    (address) => this.nodes.find((node) => node.address === address)?.name,
+  );
   readonly dns = new SimulatedDns();
   readonly wire: MemoryNetwork;
   readonly udp: SimulatedUdp;
@@ -156,12 +161,13 @@ export class Simulation {
         cutAt: (from, to, length) => this.networkFaults.cutAt(from, to, length),
         isBlocked: (from, to) => this.networkFaults.isBlocked(from, to),
         bytesPerSecond: (from, to) => this.networkFaults.bytesPerSecond(from, to),
+        linkOf: (from, to) => this.links.between(from, to),
         hostsOf: (host, asker) => this.dns.hostsOf(host, asker),
         leadsTo: (from, to, protocol) => nat.leadsTo(from, this.dns.leadsTo(from, to, protocol)),
         dropsDial: (from, to) => nat.dropsDial(from, to),
       },
     });
-    this.udp = new SimulatedUdp(this.networkFaults);
+    this.udp = new SimulatedUdp(this.networkFaults, this.links);
     this.networkFaults.onCleared = () => this.wire.wake();
     this.invariants = new GroupInvariants({
       nowUs: () => this.world.nowUs,

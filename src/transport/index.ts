@@ -28,7 +28,7 @@ export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 export { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
-export type { NetworkConditions } from "./memory/network-conditions.ts";
+export type { NetworkConditions, SharedLink } from "./memory/network-conditions.ts";
 export { SERVICE_CARRIER } from "./multiplexer/carrier-kinds.ts";
 export { TOKEN_BYTES } from "./relay-splices.ts";
 export { tlsTransport } from "./tls/transport.ts";

@@ -17,8 +17,10 @@ export interface NetworkConditions {
    * true to false, call `MemoryNetwork.wake`.
    */
   isBlocked?(from: Address, to: Address): boolean;
-  /** The rate at which bytes leave. Undefined means no limit. */
+  /** The rate at which bytes leave on each connection. Undefined means no limit. */
   bytesPerSecond?(from: Address, to: Address): number | undefined;
+  /** The link that all connections in this direction share. It applies in addition to `delayUs` and `bytesPerSecond`. */
+  linkOf?(from: Address, to: Address): SharedLink | undefined;
   /**
    * The addresses behind a host name, in the resolver's order for `asker`. An empty list means that the name does not
    * exist, and `silent` that the resolver does not answer. Default: the name is its own address.
@@ -31,4 +33,14 @@ export interface NetworkConditions {
   leadsTo?(from: Address, to: Address, protocol: Protocol): Address;
   /** True if a new connection gets no answer, as from a host behind NAT. Called once for each, with the result of `leadsTo`. */
   dropsDial?(from: Address, to: Address): boolean;
+}
+
+/** One direction of a link, which transmits the bytes of all its connections in the order in which they were sent. */
+export interface SharedLink {
+  /** The time from the transmission of a byte to its arrival. */
+  readonly delayUs: number;
+  /** The bytes that one connection may have in flight. */
+  readonly windowBytes: number;
+  /** Queues bytes. @returns the microseconds until the last of them is transmitted */
+  enqueue(bytes: number): number;
 }

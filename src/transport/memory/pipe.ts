@@ -3,12 +3,14 @@ import type { PeerId } from "../../identity/index.ts";
 import type { KeyExporter } from "../key-exporter.ts";
 import type { Address, DialFailure, Protocol } from "../types.ts";
 import { ByteQueue } from "./byte-queue.ts";
-import type { NetworkConditions } from "./network-conditions.ts";
+import type { NetworkConditions, SharedLink } from "./network-conditions.ts";
 
 /** Bytes that may be in flight and unread, like a TCP window. More bytes wait at the sender. */
 const WINDOW_BYTES = 256 * 1024;
 /** Maximum size of a single send or read. */
 const SEGMENT_BYTES = 64 * 1024;
+/** The size of a TLS record. A shared link sends in these, so that its connections take turns. */
+const RECORD_BYTES = 16 * 1024;
 
 /** Signals that travel through the pipe together with bytes. */
 export type PipeSignal =
@@ -136,8 +138,10 @@ export class Pipe {
 
   #sendWithinWindow(): void {
     while (this.#end !== "sent" && this.unsentBytes > 0) {
-      const length = Math.min(this.unsentBytes, SEGMENT_BYTES);
-      if (this.#inFlight.length + length > WINDOW_BYTES) break;
+      const link = this.#link();
+      const length = Math.min(this.unsentBytes, link === undefined ? SEGMENT_BYTES : RECORD_BYTES);
+      const windowBytes = link === undefined ? WINDOW_BYTES : link.windowBytes + 2 * RECORD_BYTES;
+      if (this.#inFlight.length + length > windowBytes) break;
       this.#inFlight.push(this.#unsent.take(length));
       this.#enqueueWithDelay({ signal: undefined, length, dueUs: 0 });
     }
@@ -158,7 +162,8 @@ export class Pipe {
     const rate = this.#conditions.bytesPerSecond?.(this.from, this.to);
     this.#freeAtUs = Math.max(this.#freeAtUs, nowUs);
     if (rate !== undefined) this.#freeAtUs += Math.ceil((item.length * 1_000_000) / rate);
-    item.dueUs = Math.max(this.#lastDueUs, this.#freeAtUs + this.#delayUs());
+    const transmittedUs = Math.max(this.#freeAtUs, nowUs + (this.#link()?.enqueue(item.length) ?? 0));
+    item.dueUs = Math.max(this.#lastDueUs, transmittedUs + this.#delayUs());
     this.#lastDueUs = item.dueUs;
     this.#items.push(item);
   }
@@ -260,7 +265,11 @@ export class Pipe {
   }
 
   #delayUs(): number {
-    return this.#conditions.delayUs?.(this.from, this.to) ?? 0;
+    return (this.#conditions.delayUs?.(this.from, this.to) ?? 0) + (this.#link()?.delayUs ?? 0);
+  }
+
+  #link(): SharedLink | undefined {
+    return this.#conditions.linkOf?.(this.from, this.to);
   }
 }
 
