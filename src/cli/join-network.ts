@@ -43,6 +43,7 @@ export async function asPeer<R>(
   const search = needsPeers ? await searchNodes({ settings, output }) : undefined;
   // MOSAIK_ADVERTISE may name a service on this host, so short-lived commands ignore it, like MOSAIK_LISTEN.
   const advertise = needsPeers ? undefined : settings.advertiseFor(settings.listen);
+  const { zone } = settings;
   // Such a command runs until it is stopped, so its warnings cannot wait for a failure.
   if (!needsPeers) printWarnings(settings, output);
   const { Network } = await import("../index.ts");
@@ -57,6 +58,7 @@ export async function asPeer<R>(
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
     relay,
+    zone,
     formation: settings.parseFormation(),
     // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.
     takeoverTimeoutMs: 0,

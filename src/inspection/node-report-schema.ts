@@ -246,6 +246,8 @@ export const readReport = object({
   isRelay: optional(boolean),
   /** Since 0.9.0. */
   tags: optional(texts),
+  /** Since 0.10.0. */
+  zone: optional(text),
   /** The version of mosaik. */
   software: text,
   isReady: boolean,

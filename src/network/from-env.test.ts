@@ -203,6 +203,20 @@ test("MOSAIK_FORMATION takes a word, or the ordinal or name of a pod", async () 
   equal((await optionsFromEnv({ formation: "allowed" }, { MOSAIK_FORMATION: "wrong" })).options.formation, "allowed");
 });
 
+test("MOSAIK_ZONE sets `zone`, which is one short line", async () => {
+  const read = async (MOSAIK_ZONE: string, zone?: string) => {
+    const { options, warnings } = await optionsFromEnv({ zone }, { MOSAIK_ZONE });
+    return [options.zone, ...warnings.map((warning) => warning.split(",")[0])];
+  };
+  deepEqual(await read("eu-west-1a\r\n"), ["eu-west-1a"]);
+  deepEqual(await read('"eu"'), ["eu", "MOSAIK_ZONE has quotes around its value"]);
+  deepEqual(await read(""), [undefined, "MOSAIK_ZONE is empty"]);
+  deepEqual(await read("", "us"), ["us"]);
+  for (const zone of [1, ["eu"], "eu\nus", "é".repeat(65)])
+    await rejects(Network.create("shop", { zone } as never), { code: "bad-option", details: { option: "zone" } });
+  await rejects(Network.create("shop", { region: "eu" } as never), /set `zone`/);
+});
+
 const NEWER = "fedcba9876543210";
 
 test("MOSAIK_SECRETS_FILE has one secret on each line, however it was saved", async () => {

@@ -35,6 +35,7 @@ export async function optionsFromEnv(overrides: NetworkOptions, variables?: Vari
     dataDir: overrides.dataDir ?? settings.optionalDataDir,
     workers: overrides.workers ?? settings.parseWorkers(),
     formation: overrides.formation ?? settings.parseFormation(),
+    zone: overrides.zone ?? settings.zone,
     tags: overrides.tags ?? tagsOf(settings),
     tickets: overrides.tickets ?? (await ticketSources(settings)),
     require: overrides.require ?? (await ruleOf(settings)),

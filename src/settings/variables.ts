@@ -39,7 +39,7 @@ export function withSettingNames<T>(settings: readonly Pick<Given, "name">[], ma
 const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
 /** No valid value of these variables has quotes around it. In a name or tag they are valid, so there they stay. */
 const NEVER_QUOTED =
-  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
+  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|ZONE|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
 
 /** True if the value cannot work with its quotes. A data directory may already exist under such a name, except on Windows. */
 function hasInvalidQuotes(variable: string, text: string): boolean {
@@ -111,6 +111,14 @@ export class NodeSettings {
     throw wrongSetting(
       "MOSAIK_FORMATION must be `allowed`, `never`, or the ordinal or name of a StatefulSet's pod, such as web-3",
     );
+  }
+
+  get zone(): string | undefined {
+    const zone = this.given("MOSAIK_ZONE")?.text;
+    // Kubernetes passes an empty value for a label that the pod lacks.
+    if (zone === undefined && this.isEmpty("MOSAIK_ZONE"))
+      this.warnings.add("MOSAIK_ZONE is empty, so the groups in which this node may vote ignore zones");
+    return zone;
   }
 
   get optionalDataDir(): string | undefined {

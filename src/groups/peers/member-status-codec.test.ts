@@ -1,7 +1,7 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { it } from "node:test";
 import { HELLO } from "../../../test/released/0.1.0/samples.ts";
-import { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type MemberStatus, readStatus, writeStatus } from "./member-status-codec.ts";
 
 function bytesOf(status: MemberStatus): Uint8Array {
@@ -20,4 +20,14 @@ it("`holdsWrites` takes only a bit that 0.5.0 leaves at zero", () => {
     [plain, holding].map((bytes) => readStatus(new ByteReader(bytes)).holdsWrites),
     [undefined, true],
   );
+});
+
+it("a status keeps the bytes of 0.9.0, and appends its zone if it has one", () => {
+  const old = Uint8Array.of(...bytesOf(HELLO.status), 0, 3, 3, 5, 9, 1, 7);
+  const status = readStatus(new ByteReader(old));
+  deepEqual([status.ordinal, status.zone, bytesOf(status)], [7, undefined, old]);
+  const zoned = bytesOf({ ...status, zone: "eu" });
+  deepEqual([...zoned], [...old.subarray(0, -2), 9, 7, 2, ...Buffer.from("eu")]);
+  deepEqual(readStatus(new ByteReader(zoned)), { ...status, zone: "eu" });
+  throws(() => readStatus(new ByteReader(bytesOf({ ...status, zone: "x".repeat(129) }))), DecodeError);
 });

@@ -36,6 +36,7 @@ export interface ReportedNode {
   readonly clock: Clock;
   /** The monotonic clock when the node started. */
   readonly startedUs: number;
+  readonly zone: string | undefined;
   readonly directory: PeerDirectory;
   readonly admission: ReportedAdmission;
   /** Undefined unless this node is a relay. */
@@ -80,6 +81,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId, access: GroupAcc
     addresses,
     isRelay,
     tags,
+    zone: node.zone,
     software: VERSION,
     isReady: node.isReady(),
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
