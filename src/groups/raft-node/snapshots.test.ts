@@ -33,7 +33,12 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
       diskSpace: {},
       onStorageFailure: (cause: unknown) => failures.push(cause),
     } as unknown as MemberContext;
-    const replica = { encodeSnapshot: () => [Uint8Array.of(1)], voters: [], hasSnapshots: true } as never;
+    const replica = {
+      capture: () => undefined,
+      encodeSnapshot: () => [Uint8Array.of(1)],
+      voters: [],
+      hasSnapshots: true,
+    } as never;
     const driver = {
       raft: { commit: 16, voters: [] },
       saveSnapshot: (writer: SnapshotWriter) => writer.save(),
