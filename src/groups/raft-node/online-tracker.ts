@@ -1,9 +1,14 @@
 import type { Index, Term } from "../../raft/index.ts";
+import type { LogFetcher } from "../catch-up/log-fetcher.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import type { MemberFrame } from "../peers/frames.ts";
 import type { RaftNode } from "./raft-node.ts";
 import { UncommittedAtRestart } from "./uncommitted-at-restart.ts";
 
+/** A member that fetches entries stays online while it is behind for less than this, because a distant one learns of entries before it has them. */
+const BEHIND_MS_MAX = 3_000;
+
+type FetcherView = Pick<LogFetcher, "source" | "isCaughtUp">;
 type NodeView = Pick<
   RaftNode,
   | "commit"
@@ -25,21 +30,24 @@ type NodeView = Pick<
  *
  * In each term, a voter first has no target, then is behind `#onlineAt`, and then has caught up. Its own election or
  * the leader's first append sets the target, which counts only in that term. A member that fetches entries has caught
- * up once the fetcher has, and all committed entries are applied. Only a member with a sound replica is online.
+ * up once the fetcher has, and all committed entries are applied. It may then fall behind briefly, unless it goes
+ * offline for a different reason. Only a member with a sound replica is online.
  */
 export class OnlineTracker {
   readonly #context: MemberContext;
   readonly #node: NodeView;
-  readonly #hasFetchedAll: () => boolean;
+  readonly #fetcher: () => FetcherView;
+  /** Defined while this member is online through its fetcher: the time until which it stays so. Infinite while it has all entries. */
+  #followsUntilMs: number | undefined;
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
   /** Undefined unless followers commit without a notice. */
   readonly #uncommittedAtRestart: UncommittedAtRestart | undefined;
 
-  constructor(context: MemberContext, node: NodeView, hasFetchedAll: () => boolean) {
+  constructor(context: MemberContext, node: NodeView, fetcher: () => FetcherView) {
     this.#context = context;
     this.#node = node;
-    this.#hasFetchedAll = hasFetchedAll;
+    this.#fetcher = fetcher;
     if (context.runtime.neverThrows === true)
       this.#uncommittedAtRestart = new UncommittedAtRestart(
         context.env.clock,
@@ -48,7 +56,10 @@ export class OnlineTracker {
       );
   }
 
+  /** Read after every Raft step, so it notices each change. */
   get isOnline(): boolean {
+    const followedUntilMs = this.#followsUntilMs;
+    this.#followsUntilMs = undefined;
     if (!this.#node.isSound) return false;
     if (this.#node.isLeader) return this.leads && this.hasCaughtUpInTerm(this.#node.term);
     if (!this.#node.replica.isOpen) return false;
@@ -59,7 +70,8 @@ export class OnlineTracker {
     )
       return false;
     if (this.#node.role === "voter" && this.hasCaughtUpInTerm(this.#node.term)) return true;
-    return this.#hasFetchedAll() && this.#node.replica.index >= this.#node.commit;
+    this.#followsUntilMs = this.#renewFollowing(followedUntilMs);
+    return this.#followsUntilMs !== undefined;
   }
 
   get leads(): boolean {
@@ -85,6 +97,15 @@ export class OnlineTracker {
 
   onAppend(term: Term, commit: Index): void {
     if ((this.#onlineAt?.term ?? 0) < term) this.#onlineAt = { term, index: commit };
+  }
+
+  /** @returns the next value of `#followsUntilMs` */
+  #renewFollowing(untilMs: number | undefined): number | undefined {
+    const fetcher = this.#fetcher();
+    if (fetcher.isCaughtUp && this.#node.replica.index >= this.#node.commit) return Number.POSITIVE_INFINITY;
+    if (untilMs === undefined || fetcher.source === undefined) return undefined;
+    const nowMs = this.#context.env.clock.monotonicMs();
+    return nowMs < untilMs ? Math.min(untilMs, nowMs + BEHIND_MS_MAX) : undefined;
   }
 
   /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
