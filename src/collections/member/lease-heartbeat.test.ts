@@ -17,13 +17,14 @@ test("a lease is kept while each renewal waits for half of it behind other write
         heartbeat.record(sent);
         return true;
       },
+      held: () => [],
       onSilent() {
         isLost = true;
       },
     });
     heartbeat.record(readClocks(env));
     heartbeat.renewed.add(5_000);
-    heartbeat.held.add(5_000);
+    heartbeat.hold(5_000);
     await sleep(20_000);
     heartbeat.stop();
     equal(isLost, false);

@@ -1,5 +1,6 @@
 import type { Clock, Env, Timer } from "../../env/index.ts";
 import { ShortestTime } from "../min-duration.ts";
+import type { LeaseName, RenewalChecks } from "./renewal-checks.ts";
 
 /** The part of `Env` that a gateway's client has too. */
 export type LeaseEnv = Pick<Env, "after"> & { readonly clock: Pick<Clock, "monotonicUs" | "wallMs"> };
@@ -22,13 +23,32 @@ const AGAIN_AFTER_MS = 1_000;
 const SAFE_PART = 0.9;
 /** `refresh` renews a lease of which this share has passed. */
 const FRESH_PART = 0.1;
+/** The voters are asked about a renewal each time that this share of the lease passes before this member's replica has applied it. */
+const ASK_PART = 0.1;
+
+/** A lock or a job that the application holds. */
+export interface ExtendableLease {
+  readonly name: LeaseName;
+  readonly leaseMs: number;
+  /** When the last renewal was sent that a voter has confirmed for this lease. */
+  extendedFrom: ClockReading | undefined;
+}
 
 export interface LeaseHeartbeatOptions {
   readonly env: LeaseEnv;
-  /** Sends a command, which renews all leases of this process. Never rejects. @returns whether the group has confirmed it */
-  readonly renew: (timeoutMs: number) => Promise<boolean>;
-  /** The group may have ended the shortest lease of `held`. */
+  /**
+   * Sends a command, which renews all leases of this process. Never rejects.
+   *
+   * @param onSent - gets the number of the command
+   * @returns whether this member's replica has confirmed it
+   */
+  readonly renew: (timeoutMs: number, onSent: (call: number) => void) => Promise<boolean>;
+  /** The leases between their `hold` and their `drop`. */
+  readonly held: () => Iterable<ExtendableLease>;
+  /** Must end each held lease that `isOver`. */
   readonly onSilent: () => void;
+  /** Undefined if there are no other members to ask. */
+  readonly checks?: RenewalChecks | undefined;
 }
 
 /**
@@ -36,15 +56,20 @@ export interface LeaseHeartbeatOptions {
  *
  * The group measures a lease from when it applied the last command. This process cannot know that time, so it measures from when it sent the command, which
  * is earlier.
+ *
+ * A command that this member's replica has applied counts for all leases, because the replica also shows which have ended. While the replica is behind,
+ * a voter can confirm a renewal instead. That counts only for the held leases that the voter names, and never for a new one.
  */
 export class LeaseHeartbeat {
   /** The durations of the leases that need renewing. */
   readonly renewed = new ShortestTime(() => this.#onShorterLease());
   /** The durations of the leases that expire without a renewal. */
-  readonly held = new ShortestTime(() => this.#scheduleTimer());
+  readonly #held = new ShortestTime();
   readonly #options: LeaseHeartbeatOptions;
-  /** When the last command was sent that the group has confirmed. */
+  /** When the last command was sent that this member's replica has confirmed. */
   #heard: ClockReading = { us: Number.MIN_SAFE_INTEGER, wallMs: Number.MIN_SAFE_INTEGER };
+  /** When the last renewal was sent that a voter has confirmed. */
+  #extendedUs = Number.MIN_SAFE_INTEGER;
   /** When the last renewal started. */
   #renewedUs = Number.MIN_SAFE_INTEGER;
   /** Renewals in flight. Each times out with the lease, so there are only a few. */
@@ -58,26 +83,37 @@ export class LeaseHeartbeat {
     this.#options = options;
   }
 
-  /** Whether the group may already have expired a lease of this duration. */
-  isOver(leaseMs: number): boolean {
-    return this.leftMs(leaseMs) === 0;
+  /** The application got a lease of this duration. */
+  hold(leaseMs: number): void {
+    this.#held.add(leaseMs);
+    this.#wakeAt(endUsOf(leaseMs, this.#heard.us));
+  }
+
+  drop(leaseMs: number): void {
+    this.#held.remove(leaseMs);
+  }
+
+  /** Whether the group may already have expired a lease of this duration. @param extendedFrom - that of a lease which is already held */
+  isOver(leaseMs: number, extendedFrom?: ClockReading): boolean {
+    return this.leftMs(leaseMs, extendedFrom) === 0;
   }
 
   /** The minimum time for which the group keeps a lease of this duration. */
-  leftMs(leaseMs: number): number {
-    return Math.max(0, leaseMs * SAFE_PART - this.#msSinceConfirmed);
+  leftMs(leaseMs: number, extendedFrom?: ClockReading): number {
+    const from = extendedFrom !== undefined && extendedFrom.us > this.#heard.us ? extendedFrom : this.#heard;
+    return Math.max(0, leaseMs * SAFE_PART - this.#msSince(from));
   }
 
-  /** The group has confirmed a command that was sent then. */
+  /** This member's replica has applied a command that was sent then. */
   record(sent: ClockReading): void {
     // A lost lease stays lost, even if a renewal gets through again.
-    if (this.isOver(this.held.ms)) this.#options.onSilent();
+    this.#endLostLeases();
     if (sent.us > this.#heard.us) this.#heard = sent;
   }
 
   /** Renews early, so that nearly the whole lease is left for work that blocks the event loop. Never rejects. */
   async refresh(): Promise<void> {
-    if (!this.#isStopped && this.#msSinceConfirmed > this.renewed.ms * FRESH_PART) await this.#renewLeases();
+    if (!this.#isStopped && this.#msSince(this.#heard) > this.renewed.ms * FRESH_PART) await this.#renewLeases();
   }
 
   stop(): void {
@@ -85,9 +121,22 @@ export class LeaseHeartbeat {
     this.#timer?.cancel();
   }
 
-  get #msSinceConfirmed(): number {
+  #msSince(reading: ClockReading): number {
     const { us, wallMs } = readClocks(this.#options.env);
-    return Math.max((us - this.#heard.us) / 1_000, wallMs - this.#heard.wallMs);
+    return Math.max((us - reading.us) / 1_000, wallMs - reading.wallMs);
+  }
+
+  #endLostLeases(): void {
+    if (this.isOver(this.#held.ms)) this.#options.onSilent();
+  }
+
+  get #nextLossUs(): number {
+    const heardUs = this.#heard.us;
+    if (this.#extendedUs <= heardUs) return endUsOf(this.#held.ms, heardUs);
+    let lossUs = Number.POSITIVE_INFINITY;
+    for (const { leaseMs, extendedFrom = this.#heard } of this.#options.held())
+      lossUs = Math.min(lossUs, endUsOf(leaseMs, Math.max(heardUs, extendedFrom.us)));
+    return lossUs;
   }
 
   get #nextRenewalUs(): number {
@@ -104,7 +153,10 @@ export class LeaseHeartbeat {
   }
 
   #scheduleTimer(): void {
-    const dueUs = Math.min(this.#nextRenewalUs, this.#heard.us + this.held.ms * SAFE_PART * 1_000);
+    this.#wakeAt(Math.min(this.#nextRenewalUs, this.#nextLossUs));
+  }
+
+  #wakeAt(dueUs: number): void {
     if (dueUs === Number.POSITIVE_INFINITY || this.#isStopped) return;
     if (this.#timer !== undefined && this.#timerUs <= dueUs) return;
     this.#timer?.cancel();
@@ -115,16 +167,40 @@ export class LeaseHeartbeat {
 
   #onTimer(): void {
     this.#timer = undefined;
-    if (this.isOver(this.held.ms)) this.#options.onSilent();
+    this.#endLostLeases();
     if (this.#nextRenewalUs <= this.#options.env.clock.monotonicUs()) void this.#renewLeases();
     this.#scheduleTimer();
   }
 
   async #renewLeases(): Promise<void> {
     this.#renewing++;
-    this.#renewedUs = this.#options.env.clock.monotonicUs();
-    this.#hasFailed = !(await this.#options.renew(this.renewed.ms));
+    const sent = readClocks(this.#options.env);
+    const { ms } = this.renewed;
+    this.#renewedUs = sent.us;
+    let stopAsking: (() => void) | undefined;
+    this.#hasFailed = !(await this.#options.renew(ms, (call) => {
+      const leases = (): Iterable<LeaseName> => this.#heldWithout(sent).map(({ name }) => name);
+      const onConfirmed = (isHeld: (lease: LeaseName) => boolean): void => this.#extendLeases(sent, isHeld);
+      stopAsking = this.#options.checks?.start({ call, leases, onConfirmed }, ms * ASK_PART);
+    }));
+    stopAsking?.();
     this.#renewing--;
     this.#scheduleTimer();
   }
+
+  /** The held leases for which no voter has confirmed the renewal that was sent then, or a later one. */
+  #heldWithout(sent: ClockReading): ExtendableLease[] {
+    return [...this.#options.held()].filter(({ extendedFrom = this.#heard }) => extendedFrom.us < sent.us);
+  }
+
+  #extendLeases(sent: ClockReading, isHeld: (lease: LeaseName) => boolean): void {
+    // The timer may be late, and `isHeld` may already have returned false to the application.
+    this.#endLostLeases();
+    this.#extendedUs = Math.max(this.#extendedUs, sent.us);
+    for (const lease of this.#heldWithout(sent)) if (isHeld(lease.name)) lease.extendedFrom = sent;
+  }
+}
+
+function endUsOf(leaseMs: number, fromUs: number): number {
+  return fromUs + leaseMs * SAFE_PART * 1_000;
 }

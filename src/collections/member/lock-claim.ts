@@ -3,6 +3,8 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Lease, LeaseProof } from "../lease.ts";
 import { type Acquire, acquireLock, type LeasePrecondition, type Release, releaseLock } from "../state/index.ts";
+import type { ClockReading, ExtendableLease } from "./lease-heartbeat.ts";
+import type { LeaseName } from "./renewal-checks.ts";
 
 /** The lock that the application requests. */
 export interface LockRequest {
@@ -13,7 +15,7 @@ export interface LockRequest {
 }
 
 /** This process's claim to a lock, from request to release. */
-export class Claim {
+export class Claim implements ExtendableLease {
   readonly request: LockRequest;
   /** Names the claim in the group, together with the client. */
   readonly number: number;
@@ -33,6 +35,7 @@ export class Claim {
   heldAfter = Number.POSITIVE_INFINITY;
   /** The number of the process's last write when the application got this lease. Its release follows the later ones. */
   writtenBefore: number | undefined;
+  extendedFrom: ClockReading | undefined;
   /** Set while it waits for a lock that this process holds. */
   deadlockWatch: Timer | undefined;
   /** Created on first use, because few applications read the signal, and it costs as much as a command. */
@@ -44,6 +47,14 @@ export class Claim {
   constructor(request: LockRequest, number: number) {
     this.request = request;
     this.number = number;
+  }
+
+  get name(): LeaseName {
+    const { collection, key } = this.request;
+    return { collection, key, token: this.token, number: this.number };
+  }
+  get leaseMs(): number {
+    return this.request.leaseMs;
   }
 
   /** Aborts when the lease is lost. */

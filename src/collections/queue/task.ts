@@ -126,8 +126,12 @@ export abstract class QueueTask implements HostedTask {
   /** Does what is due. It is called again once the returned command has ended. */
   protected abstract step(state: CollectionsState): Promise<unknown> | undefined;
 
-  protected send(operations: readonly Operation[], timeoutMs = COMMAND_TIMEOUT_MS): Promise<WriteAnswer> {
-    return this.host.options.send(operations, { signal: this.#history.signal, timeoutMs });
+  protected send(
+    operations: readonly Operation[],
+    timeoutMs = COMMAND_TIMEOUT_MS,
+    onSent?: (call: number) => void,
+  ): Promise<WriteAnswer> {
+    return this.host.options.send(operations, { signal: this.#history.signal, timeoutMs, onSent });
   }
 
   protected wakeIn(delayMs: number): undefined {

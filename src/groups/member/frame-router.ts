@@ -9,7 +9,14 @@ import type { Ticker } from "./ticker.ts";
 interface FrameRouterOptions {
   readonly member: Pick<
     GroupMember,
-    "closeProtocol" | "formation" | "health" | "leaveProtocol" | "raftNode" | "readiness" | "voterRemoval"
+    | "closeProtocol"
+    | "formation"
+    | "health"
+    | "leaveProtocol"
+    | "raftNode"
+    | "readiness"
+    | "voterQuestions"
+    | "voterRemoval"
   >;
   readonly ticker: Pick<Ticker, "wake" | "onRequest" | "markTraffic" | "catchUp" | "catchUpRaft" | "postpone">;
   readonly lost: Pick<LostMembers, "record">;
@@ -44,6 +51,8 @@ export class FrameRouter {
   onFrame(connection: MemberConnection, frame: MemberFrame): void {
     const { member, ticker, lost, leaderRoute, staleStores, update } = this.#options;
     if (frame.type === "status") return this.#onStatus(connection);
+    if (frame.type === "voter-ask" || frame.type === "voter-reply")
+      return member.voterQuestions.onFrame(connection, frame);
     const isEvent = !isRoutine(frame);
     if (isEvent && TRAFFIC.has(frame.type)) ticker.onRequest();
     else if (isEvent) ticker.wake();
