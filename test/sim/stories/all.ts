@@ -3,6 +3,7 @@ import "./clocks.ts";
 import "./closing.ts";
 import "./commands.ts";
 import "./dht.ts";
+import "./distant-voters.ts";
 import "./initial-members.ts";
 import "./formation.ts";
 import "./mdns.ts";
