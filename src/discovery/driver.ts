@@ -54,7 +54,7 @@ import {
   type News,
   newCounters,
 } from "./gossip/index.ts";
-import type { AdmissionRule, BootstrapOption } from "./options/index.ts";
+import { type AdmissionRule, type BootstrapOption, describePeer } from "./options/index.ts";
 import { DialBackServer, Reachability } from "./reachability/index.ts";
 import { announceMsOf, antiEntropyMsOf, type DiscoverySettings } from "./settings.ts";
 
@@ -208,7 +208,13 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (BEST_EFFORT_FIELDS.some((field) => change[field] !== undefined)) return;
     onSelfChange();
     if (change.tickets !== undefined) this.retryRefused();
-    if (change.relays !== undefined) this.#reachability.report();
+    if (change.relays === undefined) return;
+    const relays = change.relays.map((id) => describePeer(id, this.catalog.get(id)));
+    this.#reachability.onRelaysChange(relays, this.#init.endpoint.usesRelays);
+  }
+
+  get relayLoss(): string | undefined {
+    return this.#reachability.relayLoss;
   }
 
   /** Immediately redials the peers that rejected this node, because it has new tickets or secrets. */
@@ -530,7 +536,6 @@ export class DiscoveryDriver implements LinkTableOwner {
       links: this.links,
       problems: this.#init.problems,
       peerCount: () => this.catalog.size,
-      isRelayed: () => this.#init.local.entry.relays !== undefined && this.#init.local.entry.isRelay !== true,
       isRelay: this.#init.local.entry.isRelay,
       onReached: () => this.checkOwnAddresses(),
     });

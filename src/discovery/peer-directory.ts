@@ -68,6 +68,8 @@ export interface PeerDirectory {
   advertiseRelays(relays: readonly PeerId[]): void;
   /** Whether this node is a relay, or has ever seen one, or a peer that uses one. Peers may then be behind NAT. */
   readonly hasRelays: boolean;
+  /** Set while this node has lost its last relay: a message that names it, and says what to do. */
+  readonly relayLoss: string | undefined;
   /**
    * Dials a peer that has rejected this node as unknown. Over the new discovery link it gets this node's entry first.
    *
@@ -155,6 +157,10 @@ export class Directory implements PeerDirectory {
 
   get hasRelays(): boolean {
     return this.#relaysSeenUs !== undefined || this.self.isRelay === true;
+  }
+
+  get relayLoss(): string | undefined {
+    return this.#driver().relayLoss;
   }
 
   get bootstrapAddressCount(): number {

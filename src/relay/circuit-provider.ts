@@ -1,6 +1,6 @@
 import { type ProblemReporter, Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import type { Address, Circuit, CircuitSource } from "../transport/index.ts";
+import type { Address, Circuit, CircuitSource, ConnectedRelay } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { FRAME_BYTES_MAX, RELAY_PROTOCOL } from "./messages.ts";
 import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
@@ -50,6 +50,14 @@ export class CircuitProvider implements CircuitSource {
 
   get hasRelays(): boolean {
     return this.#directory.hasRelays;
+  }
+
+  get connectedRelays(): readonly ConnectedRelay[] {
+    return this.#client.links;
+  }
+
+  get relayLoss(): string | undefined {
+    return this.#directory.relayLoss;
   }
 
   addressesOf(peer: PeerId): readonly Address[] {

@@ -60,6 +60,10 @@ export class RelayClient {
     options.directory.onChange((change) => this.#onPeerChange(change));
   }
 
+  get links(): readonly RelayLink[] {
+    return this.#candidates.flatMap(({ link }) => link ?? []);
+  }
+
   isLinked(relay: PeerId): boolean {
     return this.#findCandidate(relay)?.link !== undefined;
   }
@@ -180,7 +184,7 @@ export class RelayClient {
           : "it is full, so add another";
       logger.info({ problem }, `cannot connect to the relay ${relay}; ${fix}`);
     }
-    const bounds = this.#connectedRelays().length === 0 ? URGENT_RETRY_MS : RETRY_MS;
+    const bounds = this.links.length === 0 ? URGENT_RETRY_MS : RETRY_MS;
     candidate.pause = scope.after(backoffMs(candidate.failures, bounds, env.random), () => {
       candidate.pause = undefined;
       this.#dialBestRelays();
@@ -188,17 +192,13 @@ export class RelayClient {
     this.#dialBestRelays();
   }
 
-  #connectedRelays(): readonly Candidate[] {
-    return this.#candidates.filter(({ link }) => link !== undefined);
-  }
-
   #announceRelaysSoon(): void {
     const { scope, directory, logger } = this.#options;
     this.#announcing ??= scope.after(ANNOUNCE_AFTER_MS, () => {
       this.#announcing = undefined;
-      const named = this.#connectedRelays().slice(0, RELAYS);
+      const named = this.links.slice(0, RELAYS);
       try {
-        directory.advertiseRelays(named.map(({ id }) => id));
+        directory.advertiseRelays(named.map(({ link }) => link.remoteId));
       } catch (cause) {
         if (!MosaikError.is(cause, "too-large")) throw cause;
         logger.warn({ cause }, "this node's relays do not fit in its catalog entry, so some peers may not reach it");
@@ -207,6 +207,6 @@ export class RelayClient {
   }
 
   #releaseSurplusRelays(): void {
-    for (const { link } of this.#connectedRelays().slice(RELAYS)) link?.release();
+    for (const link of this.links.slice(RELAYS)) link.release();
   }
 }

@@ -1,13 +1,13 @@
 import { orAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { type Circuit, DialError, RelayFull, type Transport } from "../transport/index.ts";
+import { type Circuit, type ConnectedRelay, DialError, RelayFull, type Transport } from "../transport/index.ts";
 import type { Link } from "../wire/index.ts";
 import { decodeMessage, type RelayMessage, send } from "./messages.ts";
 
 type Answer = RelayMessage & { readonly type: "grant" | "deny" };
 
 /** This node's link to one relay. It asks for circuits, and accepts those that others asked for. */
-export class RelayLink {
+export class RelayLink implements ConnectedRelay {
   readonly link: Link;
   readonly #transport: Pick<Transport, "acceptCircuit">;
   readonly #requests = new Map<number, (answer: Answer) => void>();
@@ -36,6 +36,11 @@ export class RelayLink {
     if (answer.type === "deny")
       throw answer.isFull ? new RelayFull(answer.reason) : new DialError("unreachable", answer.reason);
     return this.#circuitForToken(answer.token);
+  }
+
+  /** Asks for a circuit to the relay itself, which every version denies immediately. */
+  probe(): void {
+    send(this.link, { type: "request", number: this.#nextNumber++, target: this.link.remoteId, isEssential: false });
   }
 
   /** Lets the relay close this link if no circuit depends on it. */

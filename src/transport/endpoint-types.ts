@@ -36,12 +36,28 @@ export interface ProtocolHandler {
    * they close.
    */
   onDirect?(peer: PeerId): void;
+  /**
+   * Called while a relay that carries links of the protocol does not respond, so that the protocol can dial their peers again. Default: its links wait
+   * for the relay, whose process may only be blocked.
+   */
+  onRelaySilent?(relay: PeerId): void;
+}
+
+/** A relay to which this node has a link. */
+export interface ConnectedRelay {
+  readonly link: Link;
+  /** Makes the relay send a few bytes on the link. */
+  probe(): void;
 }
 
 /** Supplies circuits, for peers that a dial does not reach at their addresses. */
 export interface CircuitSource {
   /** False as long as no relay has been seen. Dials are then only direct. */
   readonly hasRelays: boolean;
+  /** Default: none, so no relay is ever found silent. */
+  readonly connectedRelays?: readonly ConnectedRelay[];
+  /** Set while this node has lost its last relay: a message that names it, and says what to do. */
+  readonly relayLoss?: string | undefined;
   /** The relays that may reach the peer, in the order in which to ask them. */
   relaysOf(peer: PeerId): readonly PeerId[];
   /** Asks a relay for one circuit. @param isEssential - see `ProtocolHandler` @throws DialError; the reason of `signal`, which has a deadline */
@@ -94,6 +110,8 @@ export interface Endpoint {
   useCircuits(source: CircuitSource): void;
   /** Whether the peer has proved its id at an address that this node dialed, and has not needed a relay since. */
   hasReachedDirectly(peer: PeerId): boolean;
+  /** Whether this node has a relayed link, or had one a moment ago. */
+  readonly usesRelays: boolean;
   /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
   cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
   /** Whether there is a link of any protocol with this peer. */

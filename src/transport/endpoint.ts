@@ -13,6 +13,7 @@ import { LinkSecrets } from "./link-secrets.ts";
 import { type EndpointCounters, OpenLinks, type Traffic } from "./open-links.ts";
 import { PeerDialer } from "./peer-dialer.ts";
 import { Routes } from "./routes.ts";
+import { SilentRelays } from "./silent-relays.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 import { UnresponsiveHosts } from "./unresponsive-hosts.ts";
@@ -88,6 +89,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #unreached: UnreachablePeers;
   readonly #routes: Routes;
   readonly #silentHosts: UnresponsiveHosts;
+  readonly #silentRelays: SilentRelays;
   #gate = OPEN_GATE;
   #advertised: readonly Address[] | undefined;
   #isListening = false;
@@ -108,9 +110,10 @@ class LinkEndpoint implements CountingEndpoint {
     const { clock } = options.env;
     const problems = options.problems ?? new Problems(clock, options.logger);
     this.#refusals = new ConfigMismatchReporter(clock, problems);
-    this.#unreached = new UnreachablePeers(clock, problems);
+    this.#unreached = new UnreachablePeers(clock, problems, () => this.#routes.source?.relayLoss);
     const addressesOf = (peer: PeerId): readonly Address[] => this.#routes.source?.addressesOf(peer) ?? [];
     this.#silentHosts = new UnresponsiveHosts(options.env, options.transport, addressesOf);
+    this.#silentRelays = this.#makeSilentRelays();
     const isMovable = ({ relay, protocol }: Link): boolean =>
       relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
     this.#routes = new Routes({
@@ -119,6 +122,7 @@ class LinkEndpoint implements CountingEndpoint {
       movableLinks: () => [...this.links].filter(isMovable),
       watchedLinks: () => [...this.links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
       answersDirectly: (...target) => this.#dialer.probeDirectly(...target),
+      isSilent: (relay) => this.#silentRelays.has(relay),
       onDirect: (peer) => {
         this.#multiplexer.retireRelayed(peer);
         for (const handler of this.#handlers.values()) handler.onDirect?.(peer);
@@ -160,6 +164,10 @@ class LinkEndpoint implements CountingEndpoint {
 
   get peersWithoutFirstSecret(): readonly PeerId[] {
     return this.#secrets.peersWithoutFirst;
+  }
+
+  get usesRelays(): boolean {
+    return this.#routes.usesRelays;
   }
 
   replaceSecrets(secrets: readonly Secret[]): void {
@@ -276,9 +284,25 @@ class LinkEndpoint implements CountingEndpoint {
     this.#handshakes.endAll(endpointClosed());
     this.#secrets.close();
     this.#routes.close();
+    this.#silentRelays.close();
     await Promise.all(this.#links.peers.map((peer) => this.#links.closeForShutdown(peer)));
     this.#silentHosts.close();
     await this.#options.transport.close();
+  }
+
+  #makeSilentRelays(): SilentRelays {
+    return new SilentRelays({
+      env: this.#options.env,
+      links: this.links,
+      relays: () => this.#routes.source?.connectedRelays ?? [],
+      isMovable: ({ protocol }) => this.#handlers.get(protocol)?.onRelaySilent !== undefined,
+      onSilent: (relay) => {
+        this.#options.logger.debug({ relay: UniqueId.short(relay) }, "a relay does not respond");
+        this.#routes.onRelaySilent(relay);
+        this.#multiplexer.suspectRelay(relay);
+        for (const handler of this.#handlers.values()) handler.onRelaySilent?.(relay);
+      },
+    });
   }
 
   #makeHandshakeContext(): HandshakeContext {
@@ -319,6 +343,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#links.add(link, connection);
     this.#secrets.add(link, connection);
     this.#routes.onLink(link);
+    if (this.#routes.source?.hasRelays === true) this.#silentRelays.watch();
     this.#refusals.onLinked(link.remoteId);
     this.#unreached.onLinked(link.remoteId);
     void link.closed.then(({ code }) => {

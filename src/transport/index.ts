@@ -25,7 +25,14 @@ export { provesIdAt } from "./dial-back.ts";
 export { isProofOfEnd } from "./dial-helpers.ts";
 export { DialSlots } from "./dial-slots.ts";
 export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
-export { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+export {
+  type CircuitSource,
+  type ConnectedRelay,
+  type Endpoint,
+  type Gate,
+  LinkRefused,
+  type ProtocolHandler,
+} from "./endpoint-types.ts";
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions, SharedLink } from "./memory/network-conditions.ts";

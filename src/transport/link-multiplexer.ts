@@ -52,6 +52,10 @@ export class LinkMultiplexer {
     for (const carriers of this.#carriers.values()) carriers.retireRelayed(peer);
   }
 
+  suspectRelay(relay: PeerId): void {
+    for (const carriers of this.#carriers.values()) carriers.suspectRelay(relay);
+  }
+
   /** Opens a link over a dedicated connection, or over a carrier. */
   async dialLink(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;

@@ -35,6 +35,7 @@ for (const [what, provesExit, act] of CASES) {
         watchedLinks: () => [],
         answersDirectly: async () => false,
         onDirect: () => {},
+        isSilent: () => false,
       });
       const request = () => Promise.reject(new DialError("unreachable", "no relay"));
       routes.source = { hasRelays: true, addressesOf: () => [PRIVATE], relaysOf: () => [], request };

@@ -22,6 +22,7 @@ export interface RoutesOptions {
   /** Resolves with true if the peer proves its id at one of the addresses. Never rejects. */
   readonly answersDirectly: (peer: PeerId, addresses: readonly Address[], protocol: string) => Promise<boolean>;
   readonly onDirect: (peer: PeerId) => void;
+  readonly isSilent: (relay: PeerId) => boolean;
 }
 
 /** The ways to open one link. */
@@ -81,6 +82,12 @@ export class Routes {
     setNewest(this.#reachedHosts, peer, [host, ...others].slice(0, LIMITS.addressesMax));
   }
 
+  /** The peers behind a silent relay are about to be dialed again. Their addresses get no head start, because they have needed a relay so far. */
+  onRelaySilent(relay: PeerId): void {
+    for (const link of this.#options.movableLinks())
+      if (link.relay === relay) setNewest(this.#failedUs, link.remoteId, this.#nowUs());
+  }
+
   /** A node that has lost an address may be on another LAN now, where private addresses belong to other hosts. */
   checkOwnAddresses(): void {
     const [before, now] = [this.#ownAddresses, this.#options.ownAddresses()];
@@ -88,6 +95,11 @@ export class Routes {
     if (before.every((address) => now.includes(address))) return;
     for (const known of [this.#lastHosts, this.#reachedHosts, this.#located]) known.clear();
     this.#scheduleAddressProbes();
+  }
+
+  /** The timer of direct probes runs from a relayed link until the first check that finds none. */
+  get usesRelays(): boolean {
+    return this.#timer !== undefined;
   }
 
   hasReached(peer: PeerId): boolean {
@@ -119,7 +131,8 @@ export class Routes {
       }
     };
     const nextRelay = (): DialRoute<Link> | undefined => {
-      const relay = source.relaysOf(peer).find((id) => !asked.has(id));
+      const left = source.relaysOf(peer).filter((id) => !asked.has(id));
+      const relay = left.find((id) => !this.#options.isSilent(id)) ?? left[0];
       if (relay === undefined || asked.size >= LIMITS.entryRelaysMax) return undefined;
       asked.add(relay);
       return (either, onProgress) =>

@@ -10,7 +10,8 @@ test("a live but unreachable peer is reported with its address, until there is a
   const clock = clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 });
   const problems = new Problems(clock, silentLogger);
   const messages = (): string[] => problems.all.map(({ message }) => message);
-  const unreached = new UnreachablePeers(clock, problems);
+  let relayLoss: string | undefined;
+  const unreached = new UnreachablePeers(clock, problems, () => relayLoss);
   const ada = { id: hash("ada") as PeerId, addresses: ["172.17.0.2:7000"] };
   const fail = (times: number, everyMs: number, cause: unknown = new DialError("unreachable", "refused")): void => {
     for (let i = 0; i < times; i++, nowMs += everyMs) unreached.onFailed(ada, cause);
@@ -30,4 +31,7 @@ test("a live but unreachable peer is reported with its address, until there is a
   unreached.onAlive(ada.id);
   fail(7, 5_000, new DialError("self", "this is ourselves; refused"));
   deepEqual(messages().length, 1);
+  relayLoss = "the relay is gone";
+  fail(1, 0);
+  match(messages().join(), /172\.17\.0\.2:7000; the relay is gone$/);
 });

@@ -23,9 +23,12 @@ const NOT_THERE: readonly DialFailure[] = ["unreachable", "self", "wrong-peer"];
 export class UnreachablePeers {
   readonly #clock: Clock;
   readonly #problems: ProblemReporter;
+  readonly #relayLoss: () => string | undefined;
   readonly #failing = new Map<PeerId, { readonly sinceUs: number; readonly lastUs: number; isAlive: boolean }>();
 
-  constructor(clock: Clock, problems: ProblemReporter) {
+  /** @param relayLoss - see `CircuitSource` */
+  constructor(clock: Clock, problems: ProblemReporter, relayLoss: () => string | undefined) {
+    this.#relayLoss = relayLoss;
     this.#clock = clock;
     this.#problems = problems;
   }
@@ -46,8 +49,9 @@ export class UnreachablePeers {
     if (!isAlive || nowUs - sinceUs < ALIVE_US) return;
     const where = addresses.length === 0 ? "advertises no address" : `does not answer at ${addresses.join(" or ")}`;
     const fix =
+      this.#relayLoss() ??
       "if it is running, set its `advertise` option to an address that this node can reach, or open the port; " +
-      "behind NAT, set `relay: true` on a node that both can reach";
+        "behind NAT, set `relay: true` on a node that both can reach";
     this.#reportUnreachable(id, `peer ${UniqueId.short(id)} is in the network but ${where}; ${fix}`);
   }
 

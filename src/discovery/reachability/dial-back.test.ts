@@ -154,7 +154,7 @@ inWorld("unsolicited results are ignored, and peers that lack dial-back are not 
   const links = { all: () => [released, newer].map((link) => ({ link }) as Neighbour) } as unknown as LinkTable;
   const common = { env: world.env("n1"), scope, links, problems, peerCount: () => 2 };
   let orders = 0;
-  const reachability = new Reachability({ isRelayed: () => false, ...common, onReached: () => orders++ });
+  const reachability = new Reachability({ ...common, onReached: () => orders++ });
   const [inner, outer] = ["172.17.0.2:7000", "203.0.113.1:7000"];
   const told = [inner, outer];
   const nowhere: DialBackResult = new Map(told.map((address) => [address, false]));
@@ -214,7 +214,6 @@ inWorld(
     });
     const links = { all: () => [...neighbours] } as unknown as LinkTable;
     const reachability = new Reachability({
-      isRelayed: () => false,
       isRelay: true,
       env,
       scope,

@@ -28,6 +28,8 @@ const ANSWERS_MAX = 8;
 const ANSWER_LASTS_US = 3_600_000_000;
 /** The problem clears after this time if no neighbour confirms it. */
 const LASTS_MS = 300_000;
+/** The loss of the last relay is logged after this time, because a node usually reconnects sooner. */
+const RELAY_LOSS_QUIET_MS = 3_000;
 /** The number of addresses that the problem names. Further ones are counted. */
 const NAMED_MAX = 4;
 
@@ -37,8 +39,7 @@ export interface ReachabilityInit {
   readonly links: LinkTable;
   readonly problems: ProblemReporter;
   readonly peerCount: () => number;
-  /** Whether others reach this node through a relay. False for a relay, which needs a reachable address. */
-  readonly isRelayed: () => boolean;
+  /** A relay needs a reachable address, even if it has relays itself. */
   readonly isRelay?: boolean | undefined;
   /** Called when the set of reachable addresses changes, because `order` may now return a different order. */
   readonly onReached: () => void;
@@ -71,6 +72,11 @@ export class Reachability {
   /** Whether the next question waits for `REACHED_MS`. */
   #isSettled = false;
   #timer: Timer | undefined;
+  /** The descriptions of the relays that this node has, or had last. */
+  #relays: readonly string[] = [];
+  #hasLostRelays = false;
+  /** Until when the loss is a problem even if some neighbours reach this node, because other peers were linked only through a relay. */
+  #relayNeededUntilUs = 0;
 
   constructor(init: ReachabilityInit) {
     this.#init = init;
@@ -82,6 +88,21 @@ export class Reachability {
     if (isNew || addresses.length !== this.#verdicts.size) this.#onAddressesChange(addresses);
     const reached = this.#confirmedAddresses();
     return [...addresses.filter((each) => reached.has(each)), ...addresses.filter((each) => !reached.has(each))];
+  }
+
+  /** See `PeerDirectory`. */
+  get relayLoss(): string | undefined {
+    if (!this.#hasLostRelays) return undefined;
+    const fix = "check that it is running and that this node can reach it, or start another relay";
+    return `this node has lost its connection to its last relay, ${this.#relays.join(" and ")}; ${fix}`;
+  }
+
+  /** @param relays - their descriptions @param wereUsed - whether this node had relayed links */
+  onRelaysChange(relays: readonly string[], wereUsed: boolean): void {
+    this.#hasLostRelays = relays.length === 0;
+    if (relays.length > 0) this.#relays = relays;
+    else if (wereUsed) this.#relayNeededUntilUs = this.#init.env.clock.monotonicUs() + LASTS_MS * 1_000;
+    this.#report();
   }
 
   /** Records the answer of a neighbour. */
@@ -99,7 +120,7 @@ export class Reachability {
       this.#verdicts.delete(address);
       this.#verdicts.set(address, answers);
     }
-    this.report();
+    this.#report();
     this.#planNextDialBacks();
     const after = this.#confirmedAddresses();
     if (after.size !== before.size || [...after].some((address) => !before.has(address))) this.#init.onReached();
@@ -138,7 +159,7 @@ export class Reachability {
     const before = new Map(this.#verdicts);
     this.#verdicts.clear();
     for (const address of addresses) this.#verdicts.set(address, before.get(address) ?? new Map());
-    this.report();
+    this.#report();
     this.#rounds = 0;
     this.#isSettled = false;
     this.#requestWhenStable(0);
@@ -184,21 +205,25 @@ export class Reachability {
   }
 
   /** Starts or ends the problem. */
-  report(): void {
-    const { problems } = this.#init;
+  #report(): void {
+    const { env, problems, isRelay } = this.#init;
     const all = [...this.#verdicts];
     const answers = all.map(([, each]) => [...each.values()].map(({ failures }) => failures));
     const areFew = answers.some(
       (each) => each.reduce((sum, failures) => sum + Math.max(0, failures), 0) < FAILURES_MIN,
     );
-    if (all.length === 0 || areFew || this.#confirmedAddresses().size > 0 || this.#init.isRelayed()) {
-      problems.end("unreachable", "");
-      return;
+    const isUnreached = all.length > 0 && !areFew && this.#confirmedAddresses().size === 0;
+    const { relayLoss } = this;
+    if (relayLoss !== undefined && !(isUnreached && isRelay === true)) {
+      // Without a relay there may be no neighbour left to confirm the problem.
+      const lastsMs = isUnreached ? Infinity : (this.#relayNeededUntilUs - env.clock.monotonicUs()) / 1_000;
+      if (lastsMs > 0) return problems.begin("unreachable", "", relayLoss, { lastsMs, quietMs: RELAY_LOSS_QUIET_MS });
     }
+    if (!isUnreached || (this.#relays.length > 0 && isRelay !== true)) return problems.end("unreachable", "");
     const named = all.slice(0, NAMED_MAX).map(([address]) => address);
     const more = all.length > NAMED_MAX ? `, or at ${all.length - NAMED_MAX} more` : "";
     const behindNat =
-      this.#init.isRelay === true
+      isRelay === true
         ? "a relay must be reachable by all other nodes"
         : "behind NAT, set `relay: true` on a node that all others can reach";
     const fix = `set \`advertise\` on this node to an address that its peers can reach, or open the port; ${behindNat}`;

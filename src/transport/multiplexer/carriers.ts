@@ -55,6 +55,12 @@ export class Carriers {
     for (const carrier of this.#carriers.get(peer) ?? []) if (carrier.relay !== undefined) carrier.retire();
   }
 
+  /** Called when a relay does not respond, so that the next stream gets a carrier through a different one. Open streams stay. */
+  suspectRelay(relay: PeerId): void {
+    for (const carriers of this.#carriers.values())
+      for (const carrier of carriers) if (carrier.relay === relay) carrier.suspect();
+  }
+
   isDialling(peer: PeerId): boolean {
     return this.#attempts.has(peer);
   }
