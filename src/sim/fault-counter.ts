@@ -107,6 +107,7 @@ export const OPERATOR_FAULTS = ["replacement", "crash-loop", "restart-all", "sur
  * - `majority-restart`: all members but one restarted while that one was partitioned, and the group worked again
  * - `flapping`: snapshots that were installed while a member's link went up and down
  * - `full-group`: writes that filled the group until it rejected one
+ * - `import`: locks and jobs that a member kept while its replica was more than a lease behind
  * - `saturation`: writes that a member rejected because it had too many in flight
  * - `simultaneous-join`: groups that formed after all members had joined before any was online
  * - `restore`, `recover`, `memory-restart`: new histories that served writes and locks
@@ -115,6 +116,7 @@ const APPLICATION_FAULTS = [
   "majority-restart",
   "flapping",
   "full-group",
+  "import",
   "saturation",
   "simultaneous-join",
   "restore",
