@@ -119,6 +119,8 @@ export interface NodeSummary {
   readonly software: string | null;
   /** Missing if the node did not answer, or is older than 0.9.0. */
   readonly tags?: readonly string[];
+  /** Missing if the node has no zone, or did not answer. */
+  readonly zone?: string;
   /** The groups that it is in, in the order of `ClusterStatus.groups`. */
   readonly groups: readonly MembershipSummary[];
 }
@@ -483,6 +485,7 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Nod
     diskFreeBytes: report.diskFreeBytes ?? null,
     software: report.software,
     ...(report.tags && { tags: report.tags }),
+    ...(report.zone !== undefined && { zone: report.zone }),
     groups: [],
   }));
   const silent = unasked

@@ -27,7 +27,7 @@ const AWAITED_MAX = 3;
 const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 const STREAM_COLUMNS = ["STREAM", "PRODUCERS", "CONSUMERS", "SENT", "MISSED"];
-const NODE_COLUMNS = ["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE", "RELEASE", "ROLES"];
+const NODE_COLUMNS = ["NODE", "ZONE", "ADDRESS", "UP", "MEMORY", "DISK FREE", "RELEASE", "ROLES"];
 /** The most important role comes first. */
 const ROLE_LABELS = ["unreachable", "leader", "voter", "learner", "observer", "non-voter", "member"] as const;
 type RoleLabel = (typeof ROLE_LABELS)[number];
@@ -203,10 +203,12 @@ function rolesText(node: NodeSummary, groups: readonly GroupSummary[]): string {
 
 function nodeTable({ nodes, groups }: ClusterStatus, atMs: number): string {
   const hasTags = nodes.some(({ tags = [] }) => tags.length > 0);
-  return table([
+  const rows = [
     hasTags ? [...NODE_COLUMNS, "TAGS"] : NODE_COLUMNS,
     ...nodes.map((node) => nodeRow(node, groups, atMs)),
-  ]);
+  ];
+  const hasZones = nodes.some(({ zone }) => zone !== undefined);
+  return table(hasZones ? rows : rows.map((row) => row.toSpliced(NODE_COLUMNS.indexOf("ZONE"), 1)));
 }
 
 function nodeRow(node: NodeSummary, groups: readonly GroupSummary[], atMs: number): readonly string[] {
@@ -214,6 +216,7 @@ function nodeRow(node: NodeSummary, groups: readonly GroupSummary[], atMs: numbe
   const silence = heardMs === null ? (reason ?? "") : `unreachable for ${lengthOf(atMs - heardMs)}`;
   return [
     name,
+    node.zone ?? "",
     addressText(node),
     hasAnswered ? lengthOf(upMs ?? 0) : silence,
     sizeOf(memoryBytes),

@@ -7,9 +7,10 @@ import type { MemberHistory } from "./member-history.ts";
 import type { OrdinalView } from "./ordinal-rule.ts";
 import type { VoteClaim } from "./vote-swap-rule.ts";
 import type { DiskView } from "./voter-change-rule.ts";
+import type { ZoneView } from "./zone-rule.ts";
 
 /** The state of the group, at each tick of a leader that has a quorum. */
-export interface GroupView extends OrdinalView {
+export interface GroupView extends OrdinalView, ZoneView {
   readonly self: MemberId;
   readonly voters: readonly MemberId[];
   /** The progress of the other voters. */

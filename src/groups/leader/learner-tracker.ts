@@ -6,7 +6,7 @@ import { peerOf } from "../log/member-id.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
 import { candidatesOf, type GroupView, memberOf } from "./group-view.ts";
 import { isLaterPod, shortfallOf } from "./ordinal-rule.ts";
-import { byClaim } from "./vote-swap-rule.ts";
+import { byClaim, placementOf } from "./vote-swap-rule.ts";
 
 /** A learner that lacks at most this many entries counts as caught up. */
 export const CAUGHT_UP_ENTRIES = 1_000;
@@ -127,11 +127,8 @@ export class LearnerTracker {
    */
   #caughtUpLearners(view: GroupView): MemberId[] {
     const { commit, voters, votersNeeded, history } = view;
-    const isShort =
-      shortfallOf(
-        view,
-        voters.filter((voter) => !history.isClosing(voter)),
-      ) > 0;
+    const staying = voters.filter((voter) => !history.isClosing(voter));
+    const isShort = shortfallOf(view, staying) > 0;
     // While the first pods of a StatefulSet lack votes, its later pods come last, because a scale-down removes them first.
     const isLast = (member: MemberId): boolean => isShort && isLaterPod(view, member);
     // A restored group has its whole state in the first entry, so a learner without that entry has not caught up, however short the log is.
@@ -140,7 +137,7 @@ export class LearnerTracker {
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
-      .sort((a, b) => byUse(a, b, view))
+      .sort((a, b) => byUse(a, b, view, staying))
       .map(memberOf)
       .sort(
         (a, b) => Number(this.#silent.has(a)) - Number(this.#silent.has(b)) || Number(isLast(a)) - Number(isLast(b)),
@@ -167,12 +164,17 @@ export class LearnerTracker {
   }
 }
 
-/** Members that could lead come first, and then those with the best claim. */
-function byUse(a: GroupView["others"][number], b: GroupView["others"][number], view: GroupView): number {
+/** Members that could lead come first, and then those with the best claim next to these voters. */
+function byUse(
+  a: GroupView["others"][number],
+  b: GroupView["others"][number],
+  view: GroupView,
+  voters: readonly MemberId[],
+): number {
   const claimOf = (seen: typeof a) => ({
     neverForms: seen.status.neverForms === true,
-    ordinal: view.ordinalOf(memberOf(seen)),
     rank: view.rankOf(seen.peer),
+    ...placementOf(view, memberOf(seen), voters),
   });
   const order = Number(a.status.neverLeads) - Number(b.status.neverLeads) || byClaim(claimOf(a), claimOf(b));
   return order || (memberOf(a) < memberOf(b) ? -1 : 1);

@@ -9,6 +9,7 @@ interface Reported {
   readonly isVolatile: boolean;
   readonly neverForms: boolean;
   readonly ordinal: MemberConnection["status"]["ordinal"];
+  readonly zone: string | undefined;
   /** 0 for versions before 0.4.0. */
   readonly expect: number;
   /** When its close was first seen, on the monotonic clock. */
@@ -36,12 +37,12 @@ export class MemberHistory {
 
   record(
     member: MemberId,
-    status: Pick<MemberConnection["status"], "isVolatile" | "neverForms" | "ordinal" | "expect" | "isClosing">,
+    status: Pick<MemberConnection["status"], "isVolatile" | "neverForms" | "ordinal" | "zone" | "expect" | "isClosing">,
   ): void {
-    const { isVolatile, neverForms = false, ordinal, expect = 0, isClosing = false } = status;
+    const { isVolatile, neverForms = false, ordinal, zone, expect = 0, isClosing = false } = status;
     const closingSinceMs = isClosing ? (this.#members.get(member)?.closingSinceMs ?? this.#nowMs()) : undefined;
     this.#members.delete(member);
-    this.#members.set(member, { isVolatile, neverForms, ordinal, expect, closingSinceMs });
+    this.#members.set(member, { isVolatile, neverForms, ordinal, zone, expect, closingSinceMs });
     if (this.#members.size <= LIMITS.memberConnectionsMax) return;
     const oldest = [...this.#members.keys()].find((one) => !this.#voters().includes(one));
     this.#members.delete(oldest as MemberId);
@@ -71,6 +72,12 @@ export class MemberHistory {
   ignoresOrdinals(member: MemberId): boolean {
     const reported = this.#members.get(member);
     return reported !== undefined && reported.ordinal === undefined;
+  }
+
+  /** Leaves out a member that has never reported. */
+  zonesOf(members: readonly MemberId[]): Map<MemberId, string | undefined> {
+    const known = members.filter((member) => this.#members.has(member));
+    return new Map(known.map((member) => [member, this.#members.get(member)?.zone]));
   }
 
   /** True if the member is closing or has closed, and has not returned. */

@@ -16,7 +16,7 @@ function swapOf(
   };
   const claims = new Map(ids(voters + learners).map((id) => [id, claimOf(id)]));
   const view = { self: voters[0] as MemberId, voters: ids(voters), floor: 3, volatile: new Set(ids(inMemory)), claims };
-  const swap = findSwap({ ...view, ordinalOf: () => undefined }, ids(learners));
+  const swap = findSwap({ ...view, ordinalOf: () => undefined, zoneOf: () => undefined }, ids(learners));
   return swap && [swap.newcomer, swap.displaced, ...swap.nextLeaders].join("");
 }
 

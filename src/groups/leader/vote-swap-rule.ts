@@ -1,8 +1,9 @@
 import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { MemberHistory } from "./member-history.ts";
-import { isLaterPod, type OrdinalView, shortfallOf } from "./ordinal-rule.ts";
+import { isFirstPod, isLaterPod, type OrdinalView, shortfallOf } from "./ordinal-rule.ts";
 import { addable, type DiskView } from "./voter-change-rule.ts";
+import { neighborsOf, type ZoneView } from "./zone-rule.ts";
 
 /** What decides whether a member should vote instead of another. */
 export interface VoteClaim {
@@ -14,7 +15,7 @@ export interface VoteClaim {
   readonly isWilling: boolean;
 }
 
-export interface SwapView extends DiskView, OrdinalView {
+export interface SwapView extends DiskView, OrdinalView, ZoneView {
   readonly self: MemberId;
   /** The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or later. */
   readonly claims: ReadonlyMap<MemberId, VoteClaim>;
@@ -24,26 +25,42 @@ export interface SwapView extends DiskView, OrdinalView {
 export interface Swap {
   readonly newcomer: MemberId;
   readonly displaced: MemberId;
-  /** If the leader is displaced: the voters that could lead instead, best first. Only another leader can remove it. */
+  /** If the leader is displaced: the voters that could lead instead, best first and those in its zone before all others. Only another leader can remove it. */
   readonly nextLeaders: readonly MemberId[];
 }
 
-type Claim = Pick<VoteClaim, "neverForms" | "rank"> & { readonly ordinal: number | undefined };
+/** The part of a claim that depends on where a member runs. */
+interface Placement {
+  readonly isFirstPod: boolean;
+  /** See `neighborsOf`. */
+  readonly neighbors: number;
+  readonly ordinal: number | undefined;
+}
+
+type Claim = Pick<VoteClaim, "neverForms" | "rank"> & Placement;
+
+/** @param voters - those that would vote next to this member */
+export function placementOf(view: OrdinalView & ZoneView, member: MemberId, voters: readonly MemberId[]): Placement {
+  const neighbors = neighborsOf(view, member, voters);
+  return { isFirstPod: isFirstPod(view, member), neighbors, ordinal: view.ordinalOf(member) };
+}
 
 /**
- * Sorts members that may form the group first, then the lowest ordinals, and then those that joined first. Those are the ones that a fleet starts again
- * after a full stop.
+ * Sorts members that may form the group first, and then the first pods, because a fleet starts those again after a full stop. Among equals, the zone with
+ * the fewest other voters comes first, then the lowest ordinal, and then the member that joined first.
  */
 export function byClaim(a: Claim, b: Claim): number {
   const ordinalOf = ({ ordinal }: Claim): number => ordinal ?? Number.MAX_VALUE;
-  return Number(a.neverForms) - Number(b.neverForms) || ordinalOf(a) - ordinalOf(b) || a.rank - b.rank;
+  const byReturn = Number(a.neverForms) - Number(b.neverForms) || Number(b.isFirstPod) - Number(a.isFirstPod);
+  return byReturn || a.neighbors - b.neighbors || ordinalOf(a) - ordinalOf(b) || a.rank - b.rank;
 }
 
 /**
  * Finds the learner with the best claim, and the voter with the worst claim whose vote it may take. A pure function.
  *
- * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth. All voters must be able to take part,
- * because a leader before 0.5.0 would keep both votes or remove the wrong one.
+ * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth. That holds for zones too: both claims
+ * count only the voters that stay, so a swap that zones decide leaves fewer pairs of voters that share one. All voters must be able to take part, because a
+ * leader before 0.5.0 would keep both votes or remove the wrong one.
  */
 export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | undefined {
   const { self, voters, floor, claims } = view;
@@ -51,8 +68,12 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
   if (!voters.every((voter) => claims.has(voter))) return undefined;
   const bestFirst = (members: readonly MemberId[]): MemberId[] =>
     members.filter((member) => claims.has(member)).sort((a, b) => byClaim(claimOf(view, a), claimOf(view, b)));
-  const ranked = bestFirst(voters);
-  const nextLeaders = ranked.filter((voter) => voter !== self && claimOf(view, voter).isWilling);
+  // The leader comes first among equals, which saves a leadership transfer.
+  const ranked = bestFirst(voters.toSorted((a, b) => Number(b === self) - Number(a === self)));
+  const isAway = (voter: MemberId): number => Number(view.zoneOf(voter) !== view.zoneOf(self));
+  const nextLeaders = ranked
+    .filter((voter) => voter !== self && claimOf(view, voter).isWilling)
+    .sort((a, b) => isAway(a) - isAway(b));
   const movable = ranked.filter((voter) => voter !== self || nextLeaders.length > 0);
   for (const newcomer of bestFirst(learners)) {
     const displaced = movable.findLast((voter) => mayDisplace(view, newcomer, voter));
@@ -77,20 +98,21 @@ export function irreplaceableVoter(
   return second === undefined ? first : undefined;
 }
 
-function claimOf(view: SwapView, member: MemberId): VoteClaim & Claim {
-  return { ...(view.claims.get(member) as VoteClaim), ordinal: view.ordinalOf(member) };
+function claimOf(view: SwapView, member: MemberId, voters = view.voters): VoteClaim & Claim {
+  return { ...(view.claims.get(member) as VoteClaim), ...placementOf(view, member, voters) };
 }
 
 function mayDisplace(view: SwapView, learner: MemberId, voter: MemberId): boolean {
   const { voters, volatile, claims } = view;
-  const [claim, held] = [claimOf(view, learner), claimOf(view, voter)];
+  const staying = voters.filter((one) => one !== voter);
+  const [claim, held] = [claimOf(view, learner, staying), claimOf(view, voter, staying)];
   if (byClaim(claim, held) >= 0) return false;
   // The voter stands in for a first pod.
   if (isLaterPod(view, learner) && !isLaterPod(view, voter) && shortfallOf(view, voters) >= 0) return false;
   // A member without a disk has no rank, because it never returns.
-  if (volatile.has(voter) && claim.neverForms === held.neverForms && claim.ordinal === held.ordinal) return false;
+  if (volatile.has(voter) && byClaim({ ...claim, rank: held.rank }, held) === 0) return false;
   if (volatile.has(learner) && (!volatile.has(voter) || addable(view, [learner]).length === 0)) return false;
   // Every quorum must keep a voter that may lead.
-  const mayLead = voters.filter((one) => one !== voter && claims.get(one)?.neverLeads === false);
+  const mayLead = staying.filter((one) => claims.get(one)?.neverLeads === false);
   return !claim.neverLeads || held.neverLeads || mayLead.length * 2 > voters.length;
 }

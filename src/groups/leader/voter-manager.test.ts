@@ -41,6 +41,7 @@ function view(change: Partial<GroupView>): GroupView {
     isDiscovered: () => true,
     rankOf: () => 0,
     ordinalOf: () => undefined,
+    zoneOf: () => undefined,
     claims: new Map(),
     maxVoters: 5,
     ...change,

@@ -126,7 +126,7 @@ export class VoterManager {
   }
 
   #swapperView(view: GroupView, membership: MembershipView, learners: readonly MemberId[]): SwapperView {
-    const { self, progress, commit, claims, ordinalOf } = view;
+    const { self, progress, commit, claims, ordinalOf, zoneOf } = view;
     const upToDate = progress.filter(
       ({ state, match }) => state === "replicate" && match + CAUGHT_UP_ENTRIES >= commit,
     );
@@ -134,7 +134,7 @@ export class VoterManager {
       (voter) => membership.heard.has(voter) && claims.has(voter),
     );
     const claimants = membership.promotable.filter((one) => this.learners.waitedTicks(one) >= SWAP_AFTER_TICKS);
-    return { ...membership, claims, ordinalOf, learners, claimants, healthy: new Set(healthy) };
+    return { ...membership, claims, ordinalOf, zoneOf, learners, claimants, healthy: new Set(healthy) };
   }
 
   /** A member without a disk leaves once it has recorded its work, which takes precedence. */

@@ -18,6 +18,7 @@ import { HOW_TO_DISCARD, type OfflineReason } from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { TwoVoterWarning } from "./two-voter-warning.ts";
 import { RESTART_QUIET_MS, VoterHealth } from "./voter-health.ts";
+import { ZoneMajority } from "./zone-majority.ts";
 
 /** Starts and restarts take less than this. A longer wait is logged. */
 const WAITING_QUIET_MS = 10_000;
@@ -64,6 +65,7 @@ export class Health {
   readonly #fileProblems: FileProblems;
   readonly #pair: TwoVoterWarning;
   readonly #delayedVersion: DelayedVersion;
+  readonly #zoneMajority: ZoneMajority;
   #leader: PeerId | undefined;
   /** The group's state machine version when this member was last online. */
   #version: number | undefined;
@@ -77,6 +79,7 @@ export class Health {
     this.lagging = new LaggingVoters(options);
     this.#pair = new TwoVoterWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
+    this.#zoneMajority = new ZoneMajority(options, describe);
     this.#voters = new VoterHealth({ ...options, describe, lastVoters: this.lastVoters });
     const sources = {
       roleProblems: this.#roleProblems,
@@ -186,6 +189,7 @@ export class Health {
     // A member that is not online may be replaying an earlier switch from its log.
     if (state === "online") this.#logVersionSwitch();
     if (!this.#options.isObserver) this.#delayedVersion.refresh();
+    if (!this.#options.isObserver) this.#zoneMajority.refresh(this.#options.member.raftNode);
     this.#reportSplitBrain();
     this.#reportDiskProblem();
     this.#fileProblems.refresh(text);

@@ -46,6 +46,7 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
             <tr key={node.id ?? node.address}>
               <th scope="row">
                 {node.name} {node.address !== node.name && <span class="soft">{addressText(node)}</span>}
+                {node.zone !== undefined && <div class="soft">zone: {node.zone}</div>}
                 <Tags {...node} />
               </th>
               {columns?.map(({ id, name }) => {
