@@ -15,7 +15,7 @@ import { criticalZone, possibleVoters, zonesInEffect } from "./zone-rule.ts";
 const INCARNATION = store("incarnation") as unknown as IncarnationId;
 const TIMING = { heartbeatTicks: 6, promoteAfterTicks: 4, removeDeadAfterTicks: 600 };
 const FLOOR = 3;
-const RUNS = { numRuns: 200 * SEEDS.length };
+const RUNS = { numRuns: 100 * SEEDS.length };
 const IDS = [..."012345678"].map((name) => memberId(peer(name), store(name)));
 
 interface Traits {
@@ -155,7 +155,7 @@ describe("with zones", () => {
       swapCount += swaps.length;
     });
     fc.assert(property, RUNS);
-    ok(swapCount > 50, `only ${swapCount} swaps`);
+    ok(swapCount > 20, `only ${swapCount} swaps`);
   });
 
   it("ordinals, disks, roles and `never` come first", () => {

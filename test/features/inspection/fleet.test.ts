@@ -190,6 +190,15 @@ scenario("the status shows roles, tags, releases and streams", async (nodes) => 
   match(statusText("test", { ...found, nodes: older }, 0), /^ticker .* non-voter: book/m);
 });
 
+scenario("the status shows zones once a node has one", async (nodes) => {
+  const { start, status } = await startFleet(nodes, []);
+  match(statusText("test", await status(), 0), /^NODE +ADDRESS +UP/m);
+  await start("ticker", { zone: "eu-west-1a" });
+  await nodes.sleep(2_000);
+  const text = statusText("test", await status(), 0);
+  match(text, /^NODE {6}ZONE {9}ADDRESS .*\ngateway {16}10\.0\.0\.1.*\nticker {4}eu-west-1a {3}10\.0\.0\.2/m);
+});
+
 scenario("the status counts the values that only a consumer knows to be missed", async (nodes) => {
   const { gateway, start, status } = await startFleet(nodes, []);
   const consumer = (await start("ticker")).streams.consume(defineStream("prices", { schema: z.number() }));
