@@ -68,11 +68,11 @@ story("a leader hands over to the near voter, even if the distant ones are an en
   await sim.sleep(20);
   near.disk.unstick();
   await transferred;
-  await sim.until(() => near.group("jobs").isLeader, { withinMs: 500 });
-
   await sim.sleep(2_000);
+  ok(near.group("jobs").isLeader);
   await near.close();
-  await sim.until(() => leader.group("jobs").isLeader, { withinMs: 500 });
+  await sim.sleep(500);
+  ok(leader.group("jobs").isLeader, "after a graceful shutdown");
 });
 
 story("a leader hands over to a distant voter if the near one stays behind", async (sim) => {
