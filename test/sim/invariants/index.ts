@@ -206,7 +206,7 @@ type OwnInvariantName =
   | "stays-ready"
   /** Pods that have lost all stores of a group do not form it again, are not ready, and report `store-lost`. */
   | "no-empty-restart"
-  /** If all pods report their ordinals, the lowest ones hold the votes. */
+  /** If all pods report their ordinals, the lowest ones hold the votes, in the zones that have the fewest. */
   | "lowest-ordinals-vote"
   /** All copies of a numbered call get the same position, and the same result or error. */
   | "remote-copies-agree"

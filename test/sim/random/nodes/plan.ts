@@ -1,6 +1,7 @@
 import { LIMITS, type SeededRandom } from "../../../../src/env/index.ts";
 import type { GroupTuning, LeadershipPreference } from "../../../../src/groups/index.ts";
 import { type FaultKind, MEMBERSHIP_FAULTS, WORLD_FAULTS } from "../../../../src/sim/fault-counter.ts";
+import { drawZoneCount } from "../zones.ts";
 import { type BuildPlan, drawBuilds } from "./builds.ts";
 import { drawNat, type NatPlan, NO_NAT } from "./nat.ts";
 import { behindNat, drawReach, type ReachPlan } from "./reach.ts";
@@ -52,6 +53,8 @@ export interface NodePlan {
   readonly builds: BuildPlan;
   readonly reach: ReachPlan;
   readonly nat: NatPlan;
+  /** Each node is in one of so many zones. */
+  readonly zoneCount: number;
   /** Each clock runs at its own speed. */
   readonly hasSkew: boolean;
   /** Links of the group go over carriers, as they do in a node with many groups. */
@@ -88,6 +91,7 @@ export function drawNodePlan(random: SeededRandom, wanted?: RunStyle): NodePlan 
     builds,
     reach,
     nat,
+    zoneCount: drawZoneCount(random.fork("zones")),
     hasSkew: random.fork("skew").chance(1, 2),
     areLinksCarried: random.fork("carriers").chance(1, 4),
     quietPhases: random.fork("quiet").pick([0, 1, 3]),
@@ -106,7 +110,7 @@ export function drawNodePlan(random: SeededRandom, wanted?: RunStyle): NodePlan 
 /** The part of a plan that its style decides. The machine and the addresses do not depend on the style. */
 type StylePlan = Omit<
   NodePlan,
-  "builds" | "reach" | "nat" | "hasSkew" | "areLinksCarried" | "quietPhases" | "wrongExpectOf"
+  "builds" | "reach" | "nat" | "zoneCount" | "hasSkew" | "areLinksCarried" | "quietPhases" | "wrongExpectOf"
 >;
 
 function ofStyle(style: RunStyle, random: SeededRandom): StylePlan {

@@ -8,6 +8,7 @@ import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { expectService, pickExpendable } from "../bare-majority.ts";
+import { drawZone } from "../zones.ts";
 import { dieAtABadMoment } from "./bad-moments.ts";
 import { Builds } from "./builds.ts";
 import { GroupMembers } from "./cast.ts";
@@ -181,6 +182,7 @@ class NodeRun {
     const options = {
       ...this.#reach.optionsOf(name, address),
       ...this.#nats.optionsOf(name, this.plan.reach.bootstrap),
+      zone: drawZone(this.#simulation.random.fork(`zone of ${name}`), this.plan.zoneCount),
     };
     const host = { ...this.#nats.hostOf(name), isDurable: this.plan.isDurable };
     const node = await this.#simulation.addNode(name, options, host);
