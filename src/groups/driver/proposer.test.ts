@@ -272,9 +272,24 @@ describe("a node's pending commands", () => {
     bench.nowUs += SECOND_US;
     bench.proposer.sweep();
     deepEqual(leader.numbers, [1, 2], "a second since then is over with the next sweep");
-    bench.nowUs += 1;
+    bench.nowUs += 1_000;
     bench.proposer.sweep();
     deepEqual(leader.numbers, [1, 2, 2]);
+  });
+
+  it("are not resent over an open connection, except for the last one, once a slow link would have delivered it", () => {
+    const bench = new Bench();
+    const leader = bench.lead();
+    for (const name of ["a", "b", "c"]) bench.call(name, { bytes: 250_000 });
+    bench.nowUs = 2.9 * SECOND_US;
+    bench.proposer.sweep();
+    deepEqual(leader.numbers, [1, 2, 3]);
+    bench.nowUs = 3.1 * SECOND_US;
+    bench.proposer.sweep();
+    deepEqual(leader.numbers, [1, 2, 3, 3]);
+    bench.proposer.onRefused(SESSION, 1);
+    bench.proposer.pump();
+    deepEqual(leader.numbers, [1, 2, 3, 3, 1, 2, 3], "the leader had dropped them");
   });
 
   it("pauses while the leader has no capacity, and resumes when it has", () => {

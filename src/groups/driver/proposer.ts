@@ -78,6 +78,8 @@ export type Proposed = ProposedBatch | CallPack;
 const FRAME_BYTES_MAX = 1024 * 1024;
 const NO_VALUES: readonly unknown[] = [];
 const RESEND_AFTER_US = 1_000_000;
+/** A batch is repeated only once a link of 1 Mbit/s would have delivered it. */
+const SLOW_LINK_US_PER_BYTE = 8;
 /** A leader with a full disk transfers leadership to a voter that has space. If that takes longer than this, no voter has any. */
 const NO_ROOM_AFTER_US = 2_000_000;
 
@@ -225,6 +227,7 @@ export class Proposer {
   setRoute(route: LeaderConnection | undefined): void {
     this.#route = route;
     this.#rewindForResend(0);
+    this.#progressUs = this.#nowUs();
     this.#isOpening = false;
     this.pump();
   }
@@ -365,7 +368,7 @@ export class Proposer {
     this.#isOpening = false;
   }
 
-  /** Called every tick while calls are pending. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
+  /** Called every tick while calls are pending. Ends calls that are past their deadline, and checks whether the leader has dropped commands. */
   sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     const now = this.#nowUs();
     // While commands cannot leave this node, missing progress does not mean that the leader dropped them.
@@ -384,12 +387,20 @@ export class Proposer {
       for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
         if (isOver(operation)) this.#abandonCall(operation, "group-offline", undefined);
     }
-    if ((this.pending > 0 || this.#wantsSession) && now - this.#progressUs > RESEND_AFTER_US) {
-      this.#progressUs = now;
-      this.#isOpening = false;
-      this.#rewindForResend(0);
-      this.pump();
-    }
+    if (this.isBusy) this.#repeatLastBatchIfOverdue(now);
+  }
+
+  /** An open connection loses nothing, but a leader may drop batches without a reply. It then answers the last one with the number that it expects. */
+  #repeatLastBatchIfOverdue(nowUs: number): void {
+    const number = this.#sentUpTo;
+    const last = this.#sent.get(number);
+    const bytes =
+      last instanceof CallPack ? bytesOf(last.batchOf(last.number, number - last.number)) : (last?.bytes ?? 0);
+    if (nowUs - this.#progressUs <= RESEND_AFTER_US + bytes * SLOW_LINK_US_PER_BYTE) return;
+    this.#progressUs = nowUs;
+    this.#isOpening = false;
+    this.#rewindForResend(Math.max(0, number - 1));
+    this.pump();
   }
 
   /**
