@@ -1,6 +1,16 @@
-import { equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import { type Entry, type Input, type MemberId, Raft, type RaftOptions } from "./index.ts";
+import {
+  type AppendRequest,
+  type Entry,
+  type Envelope,
+  type Input,
+  type MemberId,
+  Raft,
+  type RaftMessage,
+  type RaftOptions,
+  type Ready,
+} from "./index.ts";
 
 const [ada, bob, cyd] = ["ada", "bob", "cyd"] as MemberId[] as [MemberId, MemberId, MemberId];
 const VOTERS = [ada, bob, cyd];
@@ -69,4 +79,50 @@ it("a leader whose log begins after its predecessor's first entry knows the leng
   elect(next, 5_000);
   const { lease } = next;
   ok(lease !== undefined && lease.fromMs >= 15_000, `from ${lease?.fromMs}`);
+});
+
+it("a heartbeat reply extends the lease from the start of its round, and confirms no read", () => {
+  const leader = raft({ leaseMs: 1_000 });
+  elect(leader, 0);
+  const { send } = leader.step([
+    { type: "time", nowMs: 400 },
+    { type: "read", id: 1 },
+  ]);
+  const { term, round } = (send.findLast(({ to }) => to === cyd) as Envelope<AppendRequest>).message;
+  const receive = (message: RaftMessage): Ready =>
+    leader.step([
+      { type: "time", nowMs: 900 },
+      { type: "message", from: cyd, message },
+    ]);
+  receive({ type: "heartbeat-reply", term: term - 1, round });
+  receive({ type: "heartbeat-reply", term, round: round + 10 });
+  equal(leader.lease?.untilMs, 1_000, "neither an older term nor a round that was never sent counts");
+  equal(receive({ type: "heartbeat-reply", term, round }).reads.length, 0);
+  equal(leader.lease?.untilMs, 1_400);
+  equal(receive({ type: "append-reply", term, round, conflict: undefined, index: leader.commit }).reads.length, 1);
+});
+
+it("a member that is in a later term does not answer a heartbeat", () => {
+  const follower = raft({ hardState: { term: 3, votedFor: cyd } });
+  const repliesTo = (term: number): RaftMessage[] =>
+    follower
+      .step([{ type: "message", from: bob, message: { type: "heartbeat", term, round: 7 } }])
+      .send.map(({ message }) => message);
+  deepEqual(repliesTo(2), []);
+  deepEqual(repliesTo(3), [{ type: "heartbeat-reply", term: 3, round: 7 }]);
+});
+
+it("entries of a probe are not sent again if the next heartbeat is answered before they are stored", () => {
+  const leader = raft({});
+  elect(leader, 0);
+  const { commit: index, term } = leader;
+  leader.step([{ type: "propose", entries: [{ kind: COMMAND, data: new Uint8Array(1) }] }]);
+  const appendsOf = ({ send }: Ready): AppendRequest[] =>
+    send.filter(({ to }) => to === cyd).map(({ message }) => message as AppendRequest);
+  const [probe] = appendsOf(leader.step([{ type: "link-opened", peer: cyd }]));
+  equal(probe?.entries.length, 1);
+  const [heartbeat] = appendsOf(leader.step([{ type: "tick", count: 2, electionTicks: 10 }]));
+  const reply = { type: "append-reply", term, round: heartbeat?.round ?? 0, conflict: undefined, index } as const;
+  const later = appendsOf(leader.step([{ type: "message", from: cyd, message: reply }]));
+  equal(later.flatMap(({ entries }) => entries).length, 0);
 });

@@ -12,8 +12,18 @@ export const FRAME_HEADER_BYTES = 6;
 /** Bytes of version and kind, which the length includes. */
 const COUNTED_BYTES = 2;
 
-/** The link's built-in frame kinds. Protocol kinds start at `first`. */
-export const KIND = { hello: 0, close: 1, ping: 2, pong: 3, proofs: 4, first: 16 } as const;
+/** The link's built-in frame kinds. Protocol kinds start at `first`. Only paced links use 5 to 7, since 0.10.0. */
+export const KIND = {
+  hello: 0,
+  close: 1,
+  ping: 2,
+  pong: 3,
+  proofs: 4,
+  mark: 5,
+  receipt: 6,
+  piece: 7,
+  first: 16,
+} as const;
 
 export interface Frame {
   readonly kind: number;

@@ -20,11 +20,13 @@ function framesOf(envelopes: readonly Envelope[]): MemberFrame[] {
     raftFrame: (_self: MemberId, _home: unknown, some: readonly Envelope[]) => {
       return { type: "raft", binding: new Uint8Array(32), messages: some.map(({ message }) => message) };
     },
+    link: { heldBytes: 0 },
+    pace: () => {},
     send: (frame: MemberFrame) => frames.push(frame),
   };
   const connections = { get: () => connection } as unknown as MemberConnections;
   const from = { self: ADA, incarnation: HOME, groupId: peer("group"), connections, sharedLinks: sharedLinks() };
-  sendRaft({ ...from, isResting: () => false }, envelopes);
+  sendRaft({ ...from, timing: { electionTimeoutMs: 1_000 }, isResting: () => false }, envelopes);
   return frames;
 }
 

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
-import { bytesOf, type Envelope, type MemberId, type RaftMessage } from "../../raft/index.ts";
+import { bytesOf, type Envelope, type Heartbeat, type MemberId, type RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
@@ -12,6 +12,7 @@ export interface RaftSender {
   readonly groupId: UniqueId;
   readonly connections: MemberConnections;
   readonly sharedLinks: SharedHeartbeatLinks;
+  readonly timing: { readonly electionTimeoutMs: number };
   /** The group has been idle for a second. */
   isResting(): boolean;
 }
@@ -19,9 +20,11 @@ export interface RaftSender {
 /**
  * Sends the messages of one step in as few frames as possible. Skips a peer whose store is not the one that Raft expects, or belongs to a different
  * incarnation. Raft resends lost messages.
+ *
+ * A link that carries Raft messages is paced. If it holds a frame back, the frame's round goes ahead, so bulk data ends no lease and starts no election.
  */
 export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void {
-  const { self, incarnation, groupId, connections, sharedLinks } = from;
+  const { self, incarnation, groupId, connections, sharedLinks, timing } = from;
   const mayShare = from.isResting() && envelopes.every(({ message }) => isHeartbeat(message));
   for (let start = 0, end = 0; start < envelopes.length; start = end) {
     end = endOfFrame(envelopes, start);
@@ -29,8 +32,20 @@ export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void
     const connection = connections.get(peerOf(to));
     if (connection?.member !== to || connection.status.incarnation !== incarnation) continue;
     const frame = connection.raftFrame(self, incarnation, envelopes.slice(start, end));
-    if (!mayShare || !sharedLinks.send(groupId, connection, frame)) connection.send(frame);
+    if (mayShare && sharedLinks.send(groupId, connection, frame)) continue;
+    connection.pace(timing.electionTimeoutMs);
+    connection.send(frame);
+    const heartbeat = connection.link.heldBytes > 0 ? heartbeatOf(frame.messages) : undefined;
+    if (heartbeat !== undefined) connection.sendHeartbeatAhead(self, incarnation, heartbeat);
   }
+}
+
+/** What the last of these messages says about its round, and nothing about the log. */
+function heartbeatOf(messages: readonly RaftMessage[]): Heartbeat | undefined {
+  const last = messages.findLast((message) => "round" in message);
+  if (last === undefined) return undefined;
+  const { type, term, round } = last;
+  return { type: type === "append" || type === "snapshot" ? "heartbeat" : "heartbeat-reply", term, round };
 }
 
 /** A message of an idle group: an empty append to an up-to-date follower, or its reply. */

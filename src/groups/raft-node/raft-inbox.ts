@@ -69,7 +69,8 @@ export class RaftInbox {
       // The message is dropped, as if the network had lost it. The leader sends it again.
       if (message.type === "append" && message.entries.length > 0 && this.#node.driver.isOverfull) continue;
       this.#node.driver.enqueue({ type: "message", from: connection.member, message });
-      const isFromLeader = message.type === "append" && message.term >= this.#node.driver.raft.term;
+      const isFromLeader =
+        (message.type === "append" || message.type === "heartbeat") && message.term >= this.#node.driver.raft.term;
       if (isFromLeader) this.#leaderHeardMs = this.#context.env.clock.monotonicUs() / 1_000;
     }
   }

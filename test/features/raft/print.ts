@@ -59,6 +59,9 @@ export function printMessage(message: RaftMessage): string {
     }
     case "snapshot":
       return `${head} place=${printPosition(message.place)} round=${message.round}`;
+    case "heartbeat":
+    case "heartbeat-reply":
+      return `${head} round=${message.round}`;
     case "timeout-now":
       return head;
   }

@@ -118,6 +118,8 @@ export const arbitraryMessage: fc.Arbitrary<RaftMessage> = fc.oneof(
     conflict: fc.option(arbitraryPosition, { nil: undefined }),
     index: arbitraryNumber,
   }),
+  record({ type: fc.constant("heartbeat" as const), term: arbitraryTerm, round: arbitraryNumber }),
+  record({ type: fc.constant("heartbeat-reply" as const), term: arbitraryTerm, round: arbitraryNumber }),
   record({ type: fc.constant("timeout-now" as const), term: arbitraryTerm }),
   record({
     type: fc.constant("snapshot" as const),

@@ -205,6 +205,8 @@ function message(chance: FuzzRandom): RaftMessage {
     () => ({ type: "append-reply", term, round: chance.number(), index: chance.number(), conflict: prev }),
     () => ({ type: "append-reply", term, round: chance.number(), index: chance.number(), conflict: undefined }),
     () => ({ type: "timeout-now", term }),
+    () => ({ type: "heartbeat", term, round: chance.number() }),
+    () => ({ type: "heartbeat-reply", term, round: chance.number() }),
     () => ({ type: "snapshot", term, place: prev, round: chance.number() }),
   ];
   return chance.pick(makers)();

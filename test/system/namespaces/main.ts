@@ -21,6 +21,7 @@ import {
   unusableLanIsReported,
 } from "./rendezvous-scenarios.ts";
 import { callsOutlastBlocksButNotHosts } from "./service-scenarios.ts";
+import { leaderJobRunsOnce, releasedMembersServeOnSlowLinks } from "./slow-link-scenarios.ts";
 
 const SCENARIOS = Object.entries({
   "chat-departures": chatSurvivesDepartures,
@@ -37,6 +38,8 @@ const SCENARIOS = Object.entries({
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,
   "service-blocks": callsOutlastBlocksButNotHosts,
+  "slow-link-job": leaderJobRunsOnce,
+  "slow-link-released": releasedMembersServeOnSlowLinks,
 });
 
 const wanted = process.argv.slice(2);

@@ -23,6 +23,7 @@ const network = await mosaik.Network.create(
 );
 const group = network.collections.join("shop", { expect });
 const counters = group.collection(mosaik.defineMap<string, number>("counters"));
+const blobs = group.collection(mosaik.defineMap<number, Uint8Array>("blobs"));
 const locks = group.collection(mosaik.defineLocks("locks"));
 const streamOf = (producer: string) => mosaik.defineStream<number>(`numbers-of-${producer}`);
 const serviceOf = (server: string) => mosaik.defineService<string, string>(`greeting-of-${server}`);
@@ -30,6 +31,10 @@ const producer = network.streams.produce(streamOf(name), { lagging: "wait" });
 // Version 0.2.0 has no services.
 if (build === undefined) network.services.serve(serviceOf(name), (caller) => `${name} greets ${caller}`);
 let lease: Mosaik.Lease | undefined;
+
+async function writeBlobs(count: number, bytes: number, signal = AbortSignal.timeout(50_000)): Promise<void> {
+  await Promise.all(Array.from({ length: count }, (_, key) => blobs.set(key, new Uint8Array(bytes), { signal })));
+}
 
 const ORDERS = {
   peerId: async () => network.peerId,
@@ -40,6 +45,26 @@ const ORDERS = {
   links: async () => network.inspect().links as readonly { peer: string; protocol: string; relay?: string }[],
   lead: () => group.transferLeadership(network.peerId),
   increment: async () => (await counters.increment("count", 1, { timeoutMs: 30_000 })).result,
+  term: async () => group.term,
+  writeBlobs: (count: number, bytes: number) => writeBlobs(count, bytes),
+  async countBlobs() {
+    await group.sync({ timeoutMs: 50_000 });
+    return blobs.size;
+  },
+  /** Writes in a `whileLeader` job, and gives up at its third start. Returns the number of starts. */
+  async writeBlobsWhileLeader(count: number, bytes: number) {
+    const stop = new AbortController();
+    let starts = 0;
+    const job = async ({ signal }: { signal: AbortSignal }): Promise<void> => {
+      if (++starts < 3) await writeBlobs(count, bytes, signal);
+      stop.abort();
+    };
+    await group.whileLeader(job, { signal: stop.signal }).catch((cause: unknown) => {
+      if (!stop.signal.aborted) throw cause;
+    });
+    return starts;
+  },
+  sentBytes: async () => Number(/^mosaik_network_sent_bytes_total\S* (\S+)/m.exec(network.metrics())?.[1]),
   tryLock: async () => (lease = await locks.tryAcquire("key")) !== undefined,
   unlock: async () => lease?.release(),
   /** Sends the numbers below `count`, once there is a consumer. */

@@ -175,6 +175,11 @@ export class Host {
     this.run("ip", ["-batch", "-"], `${commands.join("\n")}\n`);
   }
 
+  /** Limits what the first interface sends to all other hosts together. The queue holds 100 ms, and further packets are dropped. */
+  limitUplink(mbitPerSecond: number): void {
+    this.run("tc", `qdisc replace dev eth0 root tbf rate ${mbitPerSecond}mbit burst 32kb latency 100ms`.split(" "));
+  }
+
   /** Runs a script of nft(8). */
   nft(script: string): void {
     this.run("nft", [script]);

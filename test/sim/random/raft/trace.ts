@@ -22,6 +22,9 @@ export function describeMessage(message: RaftMessage): string {
       return `${message.type} term=${message.term} ${message.granted ? "granted" : "refused"}`;
     case "snapshot":
       return `snapshot term=${message.term} place=${message.place.index}/${message.place.term} round=${message.round}`;
+    case "heartbeat":
+    case "heartbeat-reply":
+      return `${message.type} term=${message.term} round=${message.round}`;
     case "timeout-now":
       return `timeout-now term=${message.term}`;
   }

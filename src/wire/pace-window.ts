@@ -1,0 +1,97 @@
+import type { Clock } from "../env/index.ts";
+import { DecodeError } from "./byte-reader.ts";
+
+/** A TCP connection that has carried little needs three round trips for this much. */
+const FIRST_BYTES = 64 * 1024;
+const BYTES_MIN = 32 * 1024;
+/** A traffic shaper lets the first bytes pass at any speed, so a fast receipt proves only so much. */
+const GROWTH_MAX = 4;
+const MARKS_PER_WINDOW = 8;
+const MARK_BYTES_MIN = 16 * 1024;
+/** After this time without a receipt, TCP starts slowly again. */
+const QUIET_MS = 1_000;
+/** With a shorter round trip than this, TCP's slow start takes no time that matters. */
+const NEAR_MS = 5;
+
+interface Mark {
+  readonly sentMs: number;
+  /** The value of `#sent` at the mark. */
+  readonly upTo: number;
+  /** The bytes in flight before the mark. */
+  readonly bytes: number;
+}
+
+/**
+ * Decides how many bytes a paced link may have in flight, so that a frame behind them is answered in time.
+ *
+ * The sender puts marks between its bytes, and the peer answers each with a receipt. The delay of a receipt is what a heartbeat would have had, whatever
+ * caused it: socket buffers, a router, the opposite direction or other connections. The window is the bytes that were in flight before the mark,
+ * scaled from that delay to the target.
+ */
+export class PaceWindow {
+  readonly #timeoutMs: number;
+  readonly #clock: Clock;
+  readonly #marks: Mark[] = [];
+  #width = FIRST_BYTES;
+  #sent = 0;
+  #marked = 0;
+  #received = 0;
+  #receiptMs = Number.NEGATIVE_INFINITY;
+  /** The shortest delay of a receipt since the link was last quiet. */
+  #roundTripMs = Number.POSITIVE_INFINITY;
+
+  /** @param timeoutMs - the time within which a frame must be answered */
+  constructor(clock: Clock, timeoutMs: number) {
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** The bytes that may be sent now. Negative if the window is overdrawn. */
+  get room(): number {
+    return this.#width - (this.#sent - this.#received);
+  }
+
+  /** Forgets what was measured before a quiet time. Call it before `room`, unless bytes are waiting. */
+  refresh(): void {
+    if (this.#marks.length > 0 || this.#roundTripMs === Number.POSITIVE_INFINITY) return;
+    if (this.#clock.monotonicMs() - this.#receiptMs < QUIET_MS) return;
+    if (this.#roundTripMs >= NEAR_MS) this.#width = FIRST_BYTES;
+    this.#roundTripMs = Number.POSITIVE_INFINITY;
+    this.#received = this.#marked = this.#sent;
+  }
+
+  onSent(bytes: number): void {
+    this.#sent += bytes;
+  }
+
+  /** @returns true if the caller must send a mark now */
+  takeMark(): boolean {
+    if (this.#sent - this.#marked < Math.max(MARK_BYTES_MIN, this.#width / MARKS_PER_WINDOW)) return false;
+    this.#marked = this.#sent;
+    this.#marks.push({ sentMs: this.#clock.monotonicMs(), upTo: this.#sent, bytes: this.#sent - this.#received });
+    return true;
+  }
+
+  /** Called when the peer answers the oldest mark. @throws DecodeError if there is none */
+  onReceipt(): void {
+    const mark = this.#marks.shift();
+    if (mark === undefined) throw new DecodeError("received a receipt without a mark");
+    this.#received = mark.upTo;
+    this.#receiptMs = this.#clock.monotonicMs();
+    const delayMs = this.#receiptMs - mark.sentMs;
+    this.#roundTripMs = Math.min(this.#roundTripMs, delayMs);
+    const factor = Math.min(GROWTH_MAX, this.#targetMs / delayMs);
+    // An early receipt for a few bytes does not show that the window is too wide.
+    const width = (factor >= 1 ? Math.max : Math.min)(this.#width, mark.bytes * factor);
+    this.#width = Math.max(BYTES_MIN, width);
+  }
+
+  /**
+   * Two round trips let the window double in each, as TCP's does. The rest of the timeout is for the interval between heartbeats, lost packets and busy
+   * hosts. A target below the round trip would leave a distant peer only the smallest window.
+   */
+  get #targetMs(): number {
+    const roundTripMs = this.#roundTripMs;
+    return Math.max(this.#timeoutMs / 4, Math.min(2 * roundTripMs, this.#timeoutMs / 2), 1.25 * roundTripMs);
+  }
+}
