@@ -34,10 +34,10 @@ async function voters(sim: Sim, link: { delayMs: number; mbitPerSecond: number }
   /** Returns the share of the link's speed that the writes reached, and the bytes that the node sent for each byte. */
   const write = async (node: typeof ada, count: number, bytes: number): Promise<{ speed: number; copies: number }> => {
     const blobs = await node.run((group) => group.collection(Blobs));
-    const [startUs, before] = [sim.simulation.world.nowUs, sentBy(node)];
+    const [startMs, before] = [node.network.clock.nowMs(), sentBy(node)];
     const options = { timeoutMs: 60_000 };
     await Promise.all(Array.from({ length: count }, (_, key) => blobs.set(key, new Uint8Array(bytes), options)));
-    const speed = (count * bytes * 8) / (sim.simulation.world.nowUs - startUs) / link.mbitPerSecond;
+    const speed = (count * bytes) / 125 / (node.network.clock.nowMs() - startMs) / link.mbitPerSecond;
     await sim.sleep(2_000);
     return { speed, copies: (sentBy(node) - before) / (count * bytes) };
   };
