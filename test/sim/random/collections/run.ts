@@ -2,6 +2,7 @@ import { assert, type SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import type { Build } from "../../../compat/builds/builds.ts";
+import { drawRegions } from "../regions.ts";
 import { AccountUsage, Transfers } from "./accounts.ts";
 import { BurstUsage, WatchedBursts } from "./bursts.ts";
 import { type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed } from "./client.ts";
@@ -38,6 +39,7 @@ export interface CollectionsRunOptions {
  */
 export async function runCollections(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  drawRegions(simulation);
   const run = new CollectionsRun(simulation, options.release);
   let cause: unknown;
   let hasFailed = false;

@@ -11,6 +11,7 @@ import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, failIfEnded, newContext } from "../collections/setup.ts";
 import { Terms } from "../collections/terms.ts";
 import { comes } from "../nodes/operators.ts";
+import { drawRegions } from "../regions.ts";
 import { drawHistoryPlan, type HistoryPlan } from "./plan.ts";
 
 const GROUP = "shop";
@@ -22,6 +23,7 @@ const WITHIN_MS = 60_000;
 /** Runs three members through one or two disasters. Each history must keep its writes, and tokens and terms must grow across all of them. */
 export async function runHistories(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  drawRegions(simulation);
   const run = new HistoryRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())

@@ -10,6 +10,7 @@ import { HEAL_MS, Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, newContext } from "../collections/setup.ts";
 import { comes } from "../nodes/operators.ts";
+import { drawRegions } from "../regions.ts";
 import { JOB_EPISODES } from "./episodes.ts";
 import { Handlers } from "./handlers.ts";
 import { Ledger, OPEN_STATES } from "./ledger.ts";
@@ -26,6 +27,7 @@ const DRAIN_MS = 120_000;
 /** Runs producers and workers on all members while links, nodes and disks fail. Then the faults end, and every job must end. */
 export async function runJobs(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  drawRegions(simulation);
   const run = new JobsRun(simulation, options.release);
   const verdict = await simulation.world
     .run(() => run.play())

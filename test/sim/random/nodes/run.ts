@@ -8,6 +8,7 @@ import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { expectService, pickExpendable } from "../bare-majority.ts";
+import { drawRegions } from "../regions.ts";
 import { drawZone } from "../zones.ts";
 import { dieAtABadMoment } from "./bad-moments.ts";
 import { Builds } from "./builds.ts";
@@ -72,6 +73,7 @@ export async function runNodes(seed: number, options: NodeRunOptions = {}): Prom
     onTrace: options.onTrace,
     makeDisk: (random, onStep) => new FileDisk(random, onStep),
   });
+  drawRegions(simulation);
   simulation.keepsHistory = true;
   const run = new NodeRun(simulation, options.faultsMs ?? 20_000, options.style);
   let cause: unknown;

@@ -1,6 +1,7 @@
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
 import { expectService } from "../bare-majority.ts";
+import { drawRegions } from "../regions.ts";
 import { Fleet, shuffled } from "./fleet.ts";
 import { fullStop } from "./full-stop.ts";
 import { Load } from "./load.ts";
@@ -20,6 +21,7 @@ const ACTS: Readonly<Record<Act, (stage: ScalingStage) => Promise<void>>> = {
 /** Scales, restarts and stops a service on disk. The votes must follow its processes, and it must keep its writes and jobs. */
 export async function runScaling(seed: number, options: Omit<SimulationOptions, "seed"> = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  drawRegions(simulation);
   const plan = drawScalingPlan(simulation.random.fork("scaling-plan"));
   const fleet = new Fleet(simulation, plan);
   const load = new Load(simulation, fleet);
