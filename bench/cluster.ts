@@ -54,7 +54,7 @@ export async function makeCluster(
   return { members, secret, address, formationUs: Math.max(...online) - beganUs };
 }
 
-async function addressesBehind(route: Route): Promise<{ listen: string; advertise: string }> {
+export async function addressesBehind(route: Route): Promise<{ listen: string; advertise: string }> {
   const port = await freePort();
   return { listen: `127.0.0.1:${port}`, advertise: `127.0.0.1:${await route(port)}` };
 }

@@ -51,6 +51,7 @@ import {
   REDIS_REPLICATED,
   REDLOCK,
 } from "./peers.ts";
+import { regions } from "./regions.ts";
 import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
@@ -73,6 +74,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["group-memory", { run: groupMemory, peers: [RAW_TLS], takesBuild: true }],
   ["group-durable", { run: groupDurable, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
   ["reads", { run: reads, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
+  ["regions", { run: regions, peers: [ETCD_GO], takesBuild: true }],
   ["catch-up", { run: catchUp, peers: [RAW_TLS] }],
   ["snapshot", { run: snapshot, peers: [RAW_TLS] }],
   ["machine-size", { run: machineSize, peers: [] }],

@@ -10,7 +10,7 @@ export class EtcdGoClient {
 
   constructor({ program, urls }) {
     this.#child = spawn(program, urls, { stdio: ["pipe", "pipe", "inherit"] });
-    // If the program has exited, `#sample` reports that.
+    // If the program has exited, `#ask` reports that.
     this.#child.stdin.on("error", () => {});
     this.#results = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
   }
@@ -33,11 +33,24 @@ export class EtcdGoClient {
     return this.#sample({ call: "gets", role, inFlight, durationMs });
   }
 
-  async #sample(request) {
-    this.#child.stdin.write(`${JSON.stringify(request)}\n`);
+  /** Starts `count` writes concurrently. @returns the milliseconds until all are acknowledged */
+  async burst(role, count, valueBytes) {
+    return (1_000 * count) / (await this.#sample({ call: "puts", role, inFlight: count, durationMs: 0, valueBytes }));
+  }
+
+  async lead(role) {
+    await this.#ask({ call: "lead", role });
+  }
+
+  async #ask(request) {
+    this.#child.stdin.write(`${JSON.stringify({ valueBytes: 256, ...request, role: String(request.role) })}\n`);
     const { done, value } = await this.#results.next();
     if (done) throw new Error(`etcd's Go client exited during ${JSON.stringify(request)}`);
-    const { count, perSecond, p99Ms } = JSON.parse(value);
+    return JSON.parse(value);
+  }
+
+  async #sample(request) {
+    const { count, perSecond, p99Ms } = await this.#ask(request);
     countOperations(count);
     // The meter reads the p99 after each sample, so this one value is its p99.
     countLatency(p99Ms);
