@@ -4,7 +4,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -26,6 +26,7 @@ const SPREAD_DEADLINE_MS = { first: 60_000, perGroup: 500 };
 /** V8 compiles and shrinks its heap for about 20 s after the last work. */
 const SETTLE_MS = { usual: 30_000, quick: 2_000 };
 const WINDOW_MS = { usual: 8_000, quick: 1_000 };
+const MONTH_MS = 30 * 24 * 3_600_000;
 const PERCENT = "processor-percent";
 const UNITS = { [PERCENT]: "% of a core", "seconds-to-form": "s", "heap-mib": "MiB", sockets: "ends" } as const;
 
@@ -51,6 +52,7 @@ type Roles = Readonly<Record<"leader" | "follower" | "leader in whileLeader", re
 type Percents = (processes: readonly ChildProcess[]) => number[];
 
 export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
+  if (isChosen(plan, "traffic", false)) yield* traffic(plan, hosts);
   const counts = COUNTS.filter((count) => isChosen(plan, `groups-${count}`, count <= (plan.isQuick ? 1 : 100)));
   if (counts.length === 0) return;
   for (const layout of plan.layouts) {
@@ -69,6 +71,39 @@ export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
       rmSync(folder, { recursive: true, force: true });
     }
   }
+}
+
+/** Counts all bytes on Linux's loopback interface, with their headers. So the sides run one after the other, and nothing else may use it. */
+async function* traffic(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
+  const etcd = await ifAvailable(plan, ETCD, () => idleEtcd(hosts));
+  if (etcd === undefined) return;
+  const peer = await gigabytesPerMonth(plan).finally(etcd.stop);
+  const folder = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
+  const what = { bench: "idle", case: "traffic", unit: "GB in 30 days", better: "lower", layout: "processes" } as const;
+  const row = async (metric: string): Promise<Row> =>
+    rowOf({ ...what, metric, peerName: etcd.name, target: undefined }, await gigabytesPerMonth(plan), peer);
+  try {
+    const { nodes } = await startFleet(hosts, { layout: "processes", folder }, 1);
+    yield await row("three voters");
+    for (const node of nodes) await node.call("workWhileLeader");
+    yield await row("three voters in whileLeader");
+  } finally {
+    await hosts.stop();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+async function gigabytesPerMonth({ isQuick, repeats }: Plan): Promise<number[]> {
+  const loopbackBytes = (): number => Number(/^\s*lo:\s*(\d+)/m.exec(readFileSync("/proc/net/dev", "utf8"))?.[1]);
+  const pace = isQuick ? "quick" : "usual";
+  await sleep(SETTLE_MS[pace]);
+  const samples: number[] = [];
+  while (samples.length < repeats) {
+    const before = loopbackBytes();
+    await sleep(WINDOW_MS[pace]);
+    samples.push(((loopbackBytes() - before) / 1e9) * (MONTH_MS / WINDOW_MS[pace]));
+  }
+  return samples;
 }
 
 /** Starts etcd, and stops the client that waited for it. */
@@ -94,7 +129,11 @@ async function startBuild(hosts: Hosts, shape: Shape): Promise<Build> {
   return { fleets, working };
 }
 
-async function startFleet(hosts: Hosts, { layout, folder }: Shape, count: number): Promise<Fleet> {
+async function startFleet(
+  hosts: Hosts,
+  { layout, folder }: Pick<Shape, "layout" | "folder">,
+  count: number,
+): Promise<Fleet> {
   const secret = randomBytes(24).toString("base64url");
   // A node in a separate process stores its groups on disk, as etcd does.
   const dataDir = (): string | undefined => (layout === "processes" ? mkdtempSync(join(folder, "node-")) : undefined);
