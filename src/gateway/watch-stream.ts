@@ -1,5 +1,6 @@
 import type { Caller, RemoteWatch } from "../collections/remote/index.ts";
 import { escapeLineBreaks, LIMITS, type Timer, whenAnyAborted } from "../env/index.ts";
+import { groupInternalsOf } from "../groups/index.ts";
 import type { GatewayParts } from "./call-runner.ts";
 import type { OpenRequest } from "./open-request.ts";
 import { failureText, forClient, jsonOf } from "./reply.ts";
@@ -128,13 +129,13 @@ export class WatchStream {
     this.#open.hold(-chunk.length);
   }
 
-  /** A member that is not online stays silent, so that the client moves to another gateway. */
+  /** A member whose replica may be out of date stays silent, so that the client moves to another gateway. */
   #scheduleKeepAlive(): void {
     const { env, group } = this.#options.host;
     this.#timers.keepAlive = env.after(KEEP_ALIVE_MS, () => {
       if (this.#hasCaughtUp && this.#isBlocked && this.#watch.behindBytes > LIMITS.remoteReplyBytesMax)
         return this.#end();
-      if (group.state === "online" && !this.#isBlocked) void this.#open.exchange.write("\n");
+      if (groupInternalsOf(group)?.member.isOnline === true && !this.#isBlocked) void this.#open.exchange.write("\n");
       this.#scheduleKeepAlive();
     });
   }
