@@ -6,6 +6,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** A follower that has not asked for this long has switched to another source. */
 const GONE_AFTER_US = 3_000_000;
+/** A follower repeats a waiting request every second. One that arrives this soon after its answer was sent has crossed that answer. */
+const CROSSING_US = 1_000_000;
+
+type Fetch = MemberFrame & { type: "fetch" };
 
 /** The committed part of a member's log, for its followers. */
 export interface CommittedLog {
@@ -53,9 +57,11 @@ export interface LogServerOptions {
 /** Sends committed entries to followers as soon as they are available. Each follower has one pending request. */
 export class LogServer {
   readonly #options: LogServerOptions;
-  readonly #waiting = new Map<MemberConnection, MemberFrame & { type: "fetch" }>();
+  readonly #waiting = new Map<MemberConnection, Fetch>();
   /** The followers of this member, with the time and the position of each one's last request. */
   readonly #fetchers = new Map<MemberConnection, { readonly askedUs: number; readonly after: Index }>();
+  /** The last request of each follower that was answered only after a wait. */
+  readonly #answered = new WeakMap<MemberConnection, { readonly question: Fetch; readonly atUs: number }>();
 
   constructor(options: LogServerOptions) {
     this.#options = options;
@@ -71,7 +77,7 @@ export class LogServer {
     return Array.from(this.#fetchers.values(), ({ after }) => after);
   }
 
-  onFetch(connection: MemberConnection, question: MemberFrame & { type: "fetch" }): void {
+  onFetch(connection: MemberConnection, question: Fetch): void {
     const { incarnation } = this.#options;
     if (question.incarnation !== incarnation || connection.status.incarnation !== incarnation) return;
     if (connection.status.role !== "voter" && !this.#tryTakeSlot(connection, question.after.index)) {
@@ -79,6 +85,7 @@ export class LogServer {
       connection.send({ type: "fetch-refused", incarnation });
       return;
     }
+    if (this.#hasCrossedAnswer(connection, question)) return;
     this.#waiting.set(connection, question);
     this.#answerFetchRequest(connection, question);
   }
@@ -96,7 +103,16 @@ export class LogServer {
 
   /** The commit index advanced. */
   onCommit(): void {
-    for (const [connection, question] of [...this.#waiting]) this.#answerFetchRequest(connection, question);
+    for (const [connection, question] of [...this.#waiting]) {
+      this.#answerFetchRequest(connection, question);
+      if (!this.#waiting.has(connection)) this.#answered.set(connection, { question, atUs: this.#options.nowUs() });
+    }
+  }
+
+  #hasCrossedAnswer(connection: MemberConnection, { after, commit }: Fetch): boolean {
+    const answered = this.#answered.get(connection);
+    if (answered?.question.after.index !== after.index || answered.question.commit !== commit) return false;
+    return this.#options.nowUs() - answered.atUs < CROSSING_US;
   }
 
   /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
@@ -113,7 +129,7 @@ export class LogServer {
     return true;
   }
 
-  #answerFetchRequest(connection: MemberConnection, { after, commit }: MemberFrame & { type: "fetch" }): void {
+  #answerFetchRequest(connection: MemberConnection, { after, commit }: Fetch): void {
     const { log, incarnation } = this.#options;
     // A follower that does not read gets nothing more until it does.
     if (log.commit <= commit || connection.isSlow) return;

@@ -1,10 +1,12 @@
 import { createHash } from "node:crypto";
-import { LIMITS, type Slices, type Timer } from "../../env/index.ts";
+import { LIMITS, type Slices } from "../../env/index.ts";
 import type { SnapshotMark } from "../../raft/index.ts";
 import type { SnapshotWriter } from "../../storage/index.ts";
 import { HASH_BYTES, type SnapshotOffer } from "../peers/frame-codecs.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { ReplicaState, SnapshotDecoder } from "../replica/snapshot-format.ts";
+import type { ChunkRequests } from "./chunk-requests.ts";
+import type { ResumeWait } from "./resume-wait.ts";
 import { hashOf } from "./snapshot-server.ts";
 
 /** A snapshot that was fetched and checked completely. `writer` has its bytes, which are not installed yet. */
@@ -25,7 +27,9 @@ export interface SnapshotTransfer {
   readonly writer: Promise<SnapshotWriter>;
   /** Chunks to ask for, the earliest first. */
   readonly missing: number[];
-  readonly asked: Map<number, { readonly connection: MemberConnection; readonly timer: Timer }>;
+  /** For each connected member that has been asked for a chunk. */
+  readonly requests: Map<MemberConnection, ChunkRequests>;
+  readonly resumeWait: ResumeWait;
   readonly arrived: Map<number, Uint8Array>;
   /** The next chunk to decode and write. */
   next: number;
@@ -47,6 +51,10 @@ export function isValidChunk({ offer, count }: SnapshotTransfer, chunk: number, 
   if (data.length !== (chunk === count - 1 ? last : LIMITS.snapshotChunkBytes)) return false;
   const expected = offer.hashes.subarray(chunk * HASH_BYTES, (chunk + 1) * HASH_BYTES);
   return Buffer.compare(hashOf(data), expected) === 0;
+}
+
+export function hasChunk({ next, decoding, arrived }: SnapshotTransfer, chunk: number): boolean {
+  return chunk < next || (chunk === next && decoding !== undefined) || arrived.has(chunk);
 }
 
 /** A key that is equal for equal snapshots. */

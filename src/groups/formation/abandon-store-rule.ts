@@ -188,7 +188,7 @@ export class AbandonStoreRule {
   #isStrandedEmptyLearner(raftNode: RaftNode): boolean {
     if (this.#options.context.isObserver || raftNode.role === "voter" || raftNode.leader !== undefined) return false;
     if (raftNode.driver.raft.last.index > 0 || !this.isLeaderlessForLong) return false;
-    if (this.#awaitsRestoredState(raftNode)) return false;
+    if (this.#awaitsRestoredState(raftNode) || raftNode.history.snapshots.mayResume) return false;
     return !this.#options
       .others()
       .some(({ status }) => status.incarnation === raftNode.incarnation && status.last.index > 0);

@@ -53,6 +53,8 @@ export class ObserverPeers {
   readonly #failedPeers = new Map<PeerId, FailedPeer>();
   #exchangedUs = 0;
   #leader: { readonly peer: PeerId; readonly wantedUs: number } | undefined;
+  /** The member with which an interrupted copy of a snapshot could resume. */
+  source: PeerId | undefined;
   /** The leader that is being dialled for a temporary connection. */
   #visited: PeerId | undefined;
 
@@ -95,6 +97,10 @@ export class ObserverPeers {
       this.#visited = leader;
       return leader;
     }
+
+    const { source } = this;
+    const isListed = source !== undefined && this.#options.directory.get(source) !== undefined;
+    if (isListed && !isKnown(source) && this.#isBackoffOver(source)) return source;
 
     const own = this.#options.status();
     const chosen = connections.filter(isOwnDial).length + trying.size;

@@ -115,7 +115,8 @@ const ROLES = { learner: { expect: 3 }, observer: { leadership: "observer" } } a
 for (const [kind, role] of Object.entries(ROLES)) {
   for (const [source, snapshotEveryEntries] of Object.entries({ log: undefined, snapshot: 8 })) {
     scenario(`a new ${kind} says that it is catching up while it copies the ${source}`, async (nodes) => {
-      const service = await new Service(nodes, snapshotEveryEntries).age();
+      // A snapshot comes from two members at once, so it must be twice as large to take as long.
+      const service = await new Service(nodes, snapshotEveryEntries).age(source === "log" ? undefined : LONG_HISTORY);
       await service.joinSlowly("last", role);
       const progress = source === "log" ? /has applied \d+ of \d+ log entries/ : /is copying a snapshot/;
       match(problemsOf(nodes, "last").join(), progress);
