@@ -8,6 +8,7 @@ import type { MemberConnection } from "./member-connection.ts";
 import { ObserverPeers } from "./observer-peers.ts";
 
 const GROUP = hash("group");
+const SOURCE = peer("source");
 
 /** An observer that follows `leader`, the only one that it knows. */
 class Bench {
@@ -22,7 +23,7 @@ class Bench {
     group: GROUP,
     directory: {
       inGroup: (id: string) => (id === GROUP ? [{ id: this.leader }] : []),
-      get: () => undefined,
+      get: (id: PeerId) => (id === SOURCE ? { groups: [] } : undefined),
     } as unknown as PeerDirectory,
     status: () =>
       statusOf({
@@ -42,6 +43,21 @@ class Bench {
 }
 
 describe("an observer", () => {
+  it("redials the source of an interrupted copy, with a back-off", async () => {
+    const bench = new Bench();
+    const { observerPeers, world } = bench;
+    await world.run(async () => {
+      bench.isLed = true;
+      equal(observerPeers.next(), undefined);
+      observerPeers.source = SOURCE;
+      equal(observerPeers.next(), SOURCE);
+      observerPeers.onFailed(SOURCE, false);
+      equal(observerPeers.next(), undefined);
+      await bench.sleep(1_000);
+      equal(observerPeers.next(), SOURCE);
+    });
+  });
+
   it("connects temporarily to a leader that had no observer slot for it, and waits for seconds if that is rejected", async () => {
     const bench = new Bench();
     const { observerPeers, leader, world } = bench;
