@@ -305,9 +305,9 @@ describe("a node's pending commands", () => {
     deepEqual(leader.numbers.at(-1), 2);
   });
 
-  it("a frame holds about 1 MiB, at least one batch, and no more batches than an append", () => {
+  it("a frame holds about 256 KiB, at least one batch, and no more batches than an append", () => {
     const bench = new Bench();
-    for (let i = 0; i < 3; i++) bench.call("large", { bytes: 900 * 1024 });
+    for (let i = 0; i < 3; i++) bench.call("large", { bytes: 200 * 1024 });
     for (let i = 0; i < LIMITS.appendEntriesMax + 1; i++) bench.call("small", { bytes: 1 });
     const leader = bench.lead();
     deepEqual(
@@ -326,7 +326,7 @@ describe("frames", () => {
     const bench = new Bench();
     for (let i = 0; i < 3; i++) {
       bench.proposer.enqueue({
-        batch: batchOf(Array.from({ length: LIMITS.batchCommandsMax }, () => new Uint8Array(1))),
+        batch: batchOf(Array.from({ length: LIMITS.batchCommandsMax }, () => new Uint8Array(0))),
         values: [],
         deadlineUs: 1,
         onApplied: () => {},

@@ -75,7 +75,8 @@ export interface ProposedBatch {
 
 export type Proposed = ProposedBatch | CallPack;
 
-const FRAME_BYTES_MAX = 1024 * 1024;
+/** The leader can replicate a frame only once all of it has arrived, which takes a while on a slow link. */
+const FRAME_BYTES_MAX = 256 * 1024;
 const NO_VALUES: readonly unknown[] = [];
 const RESEND_AFTER_US = 1_000_000;
 /** A batch is repeated only once a link of 1 Mbit/s would have delivered it. */
