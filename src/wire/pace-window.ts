@@ -10,8 +10,8 @@ const MARKS_PER_WINDOW = 8;
 const MARK_BYTES_MIN = 16 * 1024;
 /** After this time without a receipt, TCP starts slowly again. */
 const QUIET_MS = 1_000;
-/** With a shorter round trip than this, TCP's slow start takes no time that matters. */
-const NEAR_MS = 5;
+/** If this many round trips fit into the timeout, TCP's slow start ends within a quarter of it. */
+const NEAR_ROUND_TRIPS = 32;
 
 interface Mark {
   readonly sentMs: number;
@@ -27,6 +27,9 @@ interface Mark {
  * The sender puts marks between its bytes, and the peer answers each with a receipt. The delay of a receipt is what a heartbeat would have had, whatever
  * caused it: socket buffers, a router, the opposite direction or other connections. The window is the bytes that were in flight before the mark,
  * scaled from that delay to the target.
+ *
+ * A queue in the opposite direction counts only toward the limit of half the timeout. Otherwise a follower that sends a burst would use up the target,
+ * and the leader could send its entries back only afterwards.
  */
 export class PaceWindow {
   readonly #timeoutMs: number;
@@ -39,6 +42,10 @@ export class PaceWindow {
   #receiptMs = Number.NEGATIVE_INFINITY;
   /** The shortest delay of a receipt since the link was last quiet. */
   #roundTripMs = Number.POSITIVE_INFINITY;
+  /** The shortest way to the peer in that time, plus the difference between the two clocks. */
+  #oneWayMs = Number.POSITIVE_INFINITY;
+  /** Some receipt was that fast. Most are slower even on loopback, because both hosts are busy with the burst. */
+  #isNear = false;
 
   /** @param timeoutMs - the time within which a frame must be answered */
   constructor(clock: Clock, timeoutMs: number) {
@@ -55,8 +62,8 @@ export class PaceWindow {
   refresh(): void {
     if (this.#marks.length > 0 || this.#roundTripMs === Number.POSITIVE_INFINITY) return;
     if (this.#clock.monotonicMs() - this.#receiptMs < QUIET_MS) return;
-    if (this.#roundTripMs >= NEAR_MS) this.#width = FIRST_BYTES;
-    this.#roundTripMs = Number.POSITIVE_INFINITY;
+    if (!this.#isNear) this.#width = FIRST_BYTES;
+    this.#roundTripMs = this.#oneWayMs = Number.POSITIVE_INFINITY;
     this.#received = this.#marked = this.#sent;
   }
 
@@ -72,15 +79,19 @@ export class PaceWindow {
     return true;
   }
 
-  /** Called when the peer answers the oldest mark. @throws DecodeError if there is none */
-  onReceipt(): void {
+  /** Called when the peer answers the oldest mark. @param peerMs - its clock when it did @throws DecodeError if there is no mark */
+  onReceipt(peerMs: number): void {
     const mark = this.#marks.shift();
     if (mark === undefined) throw new DecodeError("received a receipt without a mark");
     this.#received = mark.upTo;
     this.#receiptMs = this.#clock.monotonicMs();
     const delayMs = this.#receiptMs - mark.sentMs;
     this.#roundTripMs = Math.min(this.#roundTripMs, delayMs);
-    const factor = Math.min(GROWTH_MAX, this.#targetMs / delayMs);
+    this.#isNear ||= delayMs * NEAR_ROUND_TRIPS <= this.#timeoutMs;
+    this.#oneWayMs = Math.min(this.#oneWayMs, peerMs - mark.sentMs);
+    const ownDelayMs = Math.min(delayMs, this.#roundTripMs + (peerMs - mark.sentMs - this.#oneWayMs));
+    const limitMs = Math.max(this.#targetMs, this.#timeoutMs / 2);
+    const factor = Math.min(GROWTH_MAX, this.#targetMs / ownDelayMs, limitMs / delayMs);
     // An early receipt for a few bytes does not show that the window is too wide.
     const width = (factor >= 1 ? Math.max : Math.min)(this.#width, mark.bytes * factor);
     this.#width = Math.max(BYTES_MIN, width);

@@ -16,7 +16,7 @@ async function round(world: FakeWorld, window: PaceWindow, delayMs: number): Pro
     if (window.takeMark()) marks++;
   }
   await world.advance(delayMs);
-  for (; marks > 0; marks--) window.onReceipt();
+  for (; marks > 0; marks--) window.onReceipt(world.clock.monotonicMs() + 12_345);
   return bytes / KiB;
 }
 
@@ -32,7 +32,7 @@ async function widths(delaysMs: readonly (number | "quiet")[]): Promise<number[]
 }
 
 test("the window to a near peer opens within a few round trips, and stays open through a quiet time", async () => {
-  deepEqual(await widths([1, 1, 1, "quiet", 1]), [64, 256, 1_024, 4_096]);
+  deepEqual(await widths([50, 10, 50, "quiet", 250, "quiet", 250]), [64, 256, 1_024, 4_096, 8_192]);
 });
 
 test("the window to a distant peer doubles in each round trip, and starts again after a quiet time", async () => {
@@ -92,7 +92,7 @@ const header = (kind: number, bytes: number): Uint8Array => encodeFrame(kind, ne
 
 for (const [what, acceptsPacing, frame] of [
   ["a piece that was not agreed on", false, encodeFrame(KIND.piece, header(DATA, 10))],
-  ["a receipt without a mark", true, encodeFrame(KIND.receipt, new Uint8Array(0))],
+  ["a receipt without a mark", true, encodeFrame(KIND.receipt, new Uint8Array(4))],
   ["pieces of a frame that is too large", true, encodeFrame(KIND.piece, header(DATA, 2_000 * KiB))],
   ["pieces of a frame of the link", true, encodeFrame(KIND.piece, header(KIND.ping, 0))],
 ] as const) {

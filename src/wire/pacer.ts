@@ -1,5 +1,7 @@
 import { LIMITS, LinkedList } from "../env/index.ts";
+import * as field from "./field-codecs.ts";
 import { FRAME_HEADER_BYTES, type Frame, KIND, writeFrameHeader } from "./frames.ts";
+import { extensible } from "./message-table.ts";
 import type { FrameOutbox } from "./outbox.ts";
 import type { PaceWindow } from "./pace-window.ts";
 
@@ -8,6 +10,9 @@ const EMPTY = new Uint8Array(0);
 const COUNTED_BYTES_MIN = 256;
 /** A piece is a frame of the link itself, so it has that limit. */
 const PIECE_BYTES = LIMITS.helloBytesMax;
+
+/** Answers a mark with the receiver's monotonic clock, in milliseconds that wrap around. */
+export const RECEIPT = extensible(KIND.receipt, field.u32);
 
 /**
  * Holds frames back while a link's window is full, and passes them to the outbox in order as receipts arrive.
@@ -51,9 +56,9 @@ export class FramePacer {
     return false;
   }
 
-  /** @throws DecodeError if no mark was sent */
-  onReceipt(): void {
-    this.#window.onReceipt();
+  /** See `PaceWindow.onReceipt`. */
+  onReceipt(peerMs: number): void {
+    this.#window.onReceipt(peerMs);
     // The window may have shrunk below the bytes that no mark follows yet.
     this.#markIfDue();
     this.#release();

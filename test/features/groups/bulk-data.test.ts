@@ -68,6 +68,15 @@ test("a follower's burst crosses the link once, and does not hold up the replies
   }, ONCE);
 });
 
+test("the leader sends a follower's entries back while the rest of its burst is still arriving", async () => {
+  await simulate(async (sim) => {
+    const { bob, write, checkLeaseHeld } = await voters(sim, { delayMs: 35, mbitPerSecond: 20 });
+    const { speed } = await write(bob, 500, 10_000);
+    checkLeaseHeld();
+    ok(speed > 0.65, `${speed} of the link's speed`);
+  }, ONCE);
+});
+
 test("a single command that takes four seconds to cross the link ends no lease, and crosses it once", async () => {
   await simulate(async (sim) => {
     const { ada, bob, cyd, write, checkLeaseHeld } = await voters(sim, { delayMs: 35, mbitPerSecond: 2 });
