@@ -2,7 +2,7 @@ import { type DirectoryChange, describePeer, type PeerDirectory } from "../disco
 import { backoffMs, type Env, type Logger, MosaikError, orAborted, type Scope, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type Circuit, DialError, type Endpoint, LinkRefused, RelayFull, type Transport } from "../transport/index.ts";
-import { CLOSE, type LinkClose } from "../wire/index.ts";
+import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
 import { RELAY_PROTOCOL } from "./messages.ts";
 import { RelayLink } from "./relay-link.ts";
 
@@ -129,7 +129,7 @@ export class RelayClient {
   }
 
   async #dialRelay(candidate: Candidate): Promise<RelayLink | DialError> {
-    const { endpoint, directory, scope, transport } = this.#options;
+    const { endpoint, directory, scope } = this.#options;
     const { id } = candidate;
     const peer = { id, addresses: directory.get(id)?.addresses ?? [] };
     const slow = scope.after(SLOW_MS, () => {
@@ -138,7 +138,7 @@ export class RelayClient {
     });
     try {
       const link = await endpoint.dial(peer, RELAY_PROTOCOL, { signal: scope.signal, isDirect: true });
-      return this.#adoptLink(candidate, new RelayLink(link, transport));
+      return this.#adoptLink(candidate, link);
     } catch (cause) {
       if (scope.isClosed) return new DialError("unreachable", "the network is closed");
       if (!(cause instanceof DialError || cause instanceof LinkRefused)) throw cause;
@@ -153,24 +153,23 @@ export class RelayClient {
     }
   }
 
-  #adoptLink(candidate: Candidate, relayLink: RelayLink): RelayLink {
-    const { clock } = this.#options.env;
-    const upUs = clock.monotonicUs();
+  #adoptLink(candidate: Candidate, link: Link): RelayLink {
+    const { env, transport, directory } = this.#options;
+    const upUs = env.clock.monotonicUs();
     candidate.dialing = undefined;
-    candidate.link = relayLink;
-    // The relay has left the catalog during the dial.
-    if (!this.#candidates.includes(candidate)) relayLink.link.destroy();
-    this.#announceRelaysSoon();
-    void relayLink.link.closed.then((close) => {
+    candidate.link = new RelayLink(link, transport, (close) => {
       candidate.link = undefined;
       this.#announceRelaysSoon();
-      if (this.#options.directory.get(candidate.id)?.isRelay !== true) this.#removeCandidate(candidate);
-      const isSteady = clock.monotonicUs() - upUs >= STEADY_US;
+      if (directory.get(candidate.id)?.isRelay !== true) this.#removeCandidate(candidate);
+      const isSteady = env.clock.monotonicUs() - upUs >= STEADY_US;
       if (isSteady) candidate.failures = 0;
       if (isSteady && close.code === CLOSE.success) this.#dialBestRelays();
       else this.#onFailed(candidate, close.reason, close);
     });
-    return relayLink;
+    // The relay has left the catalog during the dial.
+    if (!this.#candidates.includes(candidate)) link.destroy();
+    this.#announceRelaysSoon();
+    return candidate.link;
   }
 
   #onFailed(candidate: Candidate, problem: string, close: LinkClose | undefined): void {

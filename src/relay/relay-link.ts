@@ -1,7 +1,7 @@
 import { orAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { type Circuit, type ConnectedRelay, DialError, RelayFull, type Transport } from "../transport/index.ts";
-import type { Link } from "../wire/index.ts";
+import type { Link, LinkClose } from "../wire/index.ts";
 import { decodeMessage, type RelayMessage, send } from "./messages.ts";
 
 type Answer = RelayMessage & { readonly type: "grant" | "deny" };
@@ -13,15 +13,19 @@ export class RelayLink implements ConnectedRelay {
   readonly #requests = new Map<number, (answer: Answer) => void>();
   #nextNumber = 0;
 
-  /** @param link - dialed in this event-loop tick, and not started yet */
-  constructor(link: Link, transport: Pick<Transport, "acceptCircuit">) {
+  /**
+   * @param link - dialed in this event-loop tick, and not started yet
+   * @param onClose - called sooner than `link.closed` resolves, which waits for the relay to end its side
+   */
+  constructor(link: Link, transport: Pick<Transport, "acceptCircuit">, onClose: (close: LinkClose) => void) {
     this.link = link;
     this.#transport = transport;
     link.start({
       onFrame: (kind, payload) => this.#onMessage(decodeMessage(kind, payload)),
-      onClose: () => {
+      onClose: (close) => {
         for (const [number, settle] of this.#requests)
           settle({ type: "deny", number, reason: "the relay link closed", isFull: false });
+        onClose(close);
       },
     });
   }
