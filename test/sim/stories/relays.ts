@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, doesNotReject, equal, match, ok } from "node:assert/strict";
 import { LIMITS } from "../../../src/env/index.ts";
 import { defineLocks, defineService, defineStream, type NetworkOptions } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
@@ -232,6 +232,132 @@ story(
   },
   { faults: { delayMs: [20, 40] } },
 );
+
+/** Starts two relays, and three voters that need them. `used` carries the link from the first group's `leader` to `peer`. */
+async function startBehindTwoRelays(sim: StorySim, groupCount: number) {
+  const relays = [await startRelay(sim, "r1"), await startRelay(sim, "r2")];
+  const nodes = [await startHidden(sim, "ada"), await startHidden(sim, "bob"), await startHidden(sim, "cyd")];
+  const groups = nodes.map((node) => joinCounter(node, 3));
+  await groups[0]?.when.online();
+  const leader = nodes[groups.findIndex(({ isLeader }) => isLeader)] as SimulatedNode;
+  const [link] = linksOf(leader, "group");
+  const [used, other] = relays[0]?.peerId === link?.relay ? relays : relays.reverse();
+  for (let i = 1; i < groupCount; i++) groups.push(...nodes.map((node) => joinCounter(node, 3, `group ${i}`)));
+  await sim.meets(() => groups.every(({ state }) => state === "online"), { withinMs: 20_000 });
+  const peer = nodes.find(({ peerId }) => peerId === link?.peer) as SimulatedNode;
+  return { nodes, groups, leader, peer, used: used as SimulatedNode, other: other as SimulatedNode };
+}
+
+function countLinksThrough(relay: SimulatedNode, nodes: readonly SimulatedNode[], protocol = "group"): number {
+  return nodes.flatMap((node) => linksOf(node, protocol)).filter((link) => link.relay === relay.peerId).length;
+}
+
+for (const [which, groupCount] of [
+  ["a group moves", 1],
+  ["groups that share a connection move", GROUPS],
+] as const) {
+  story(`${which} away from a relay that has lost power`, async (sim) => {
+    const { groups, used } = await startBehindTwoRelays(sim, groupCount);
+    await sim.sleep(5_000 + sim.random() * 10_000);
+    used.crash({ silent: true });
+    await doesNotReject(Promise.all(groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 5_500 }))));
+  });
+}
+
+story("a call keeps its circuit through a blocked relay, while the group's links move", async (sim) => {
+  const { nodes, leader, peer, used, other } = await startBehindTwoRelays(sim, 1);
+  peer.network.services.serve(Double, (value) => 2 * value);
+  const client = leader.network.services.connect(Double);
+  await client.call(1);
+  const circuits = countLinksThrough(used, nodes, "service");
+  ok(circuits > 0);
+  used.pause();
+  const called = client.call(21, { timeoutMs: 10_000 });
+  await sim.sleep(4_000);
+  equal(countLinksThrough(other, nodes), 6);
+  used.resume();
+  equal(await called, 42);
+  equal(countLinksThrough(used, nodes, "service"), circuits);
+});
+
+story("no link moves because a node was blocked or offline, or because a relay is slow", async (sim) => {
+  const { nodes, groups, leader, used, other } = await startBehindTwoRelays(sim, 1);
+  await sim.sleep(12_000);
+  const opened = (): number => metricOf(used, "opened") + metricOf(other, "opened");
+  const before = opened();
+  leader.pause();
+  await sim.sleep(3_000);
+  leader.resume();
+  await sim.sleep(5_000);
+  equal(opened(), before, "after a blocked process");
+  sim.cut(leader, [used, other]);
+  await sim.sleep(3_000);
+  sim.heal();
+  await sim.sleep(5_000);
+  equal(opened(), before, "after an outage of the node's network");
+  // The answer to a probe would wait for seconds behind the values.
+  const [ada, bob] = nodes.filter((node) => countLinksThrough(used, [node]) > 0) as [SimulatedNode, SimulatedNode];
+  const Blobs = defineStream<Uint8Array>("blobs");
+  const producer = ada.network.streams.produce(Blobs);
+  const consumers = nodes.filter((node) => node !== ada).map(({ network }) => network.streams.consume(Blobs));
+  await sim.meets(() => producer.consumers.length === 2, { withinMs: 5_000 });
+  const withStreams = opened();
+  sim.link(used, bob, { mbitPerSecond: 0.4, oneWay: true });
+  await producer.send(new Uint8Array(200_000));
+  await Promise.all(consumers.map((consumer) => consumer[Symbol.asyncIterator]().next()));
+  await groups[0]?.execute({ add: 1 }, { timeoutMs: 20_000 });
+  equal(opened(), withStreams, "after a slow transfer");
+});
+
+story("a group keeps its links through a blocked relay if the other relay cannot replace them", async (sim) => {
+  const { groups, leader, peer, used, other } = await startBehindTwoRelays(sim, 1);
+  sim.cut(peer, other);
+  await sim.sleep(12_000);
+  const isLinked = (): boolean =>
+    linksOf(leader, "group").some((link) => link.peer === peer.peerId && link.relay === used.peerId);
+  used.pause();
+  for (let waitedMs = 0; waitedMs < 4_000; waitedMs += 100, await sim.sleep(100)) ok(isLinked());
+  used.resume();
+  await Promise.all(groups.map((group) => group.execute({ add: 1 })));
+});
+
+for (const [who, upMs, nat] of [
+  ["a node behind NAT", 60_000, "bob"],
+  ["a node that has just started", 0, "bob"],
+  ["a node that only its neighbor reaches", 60_000, "office"],
+] as const) {
+  story(`${who} names its last relay when that is lost`, async (sim) => {
+    const relay = await startRelay(sim, "relay");
+    const ada = await sim.simulation.addNode("ada", { bootstrap: FIRST }, { nat: "office" });
+    const others = [await sim.simulation.addNode("bob", { bootstrap: FIRST }, { nat }), await startAtHome(sim, "cyd")];
+    await Promise.all([ada, ...others].map((node) => joinCounter(node, 3).when.online()));
+    await sim.sleep(upMs);
+    const reported = (): string =>
+      ada.network
+        .status()
+        .problems.flatMap(({ code, message }) => (code === "unreachable" ? [message] : []))
+        .join();
+    equal(reported(), "");
+    relay.crash({ silent: sim.random() < 0.5 });
+    await sim.until(() => reported() !== "", { withinMs: 10_200 });
+    for (let waitedMs = 0; waitedMs < (nat === "bob" && upMs > 0 ? 400_000 : 60_000); waitedMs += 10_000) {
+      match(reported(), /lost its connection to its last relay, peer \w+ at 10\.0\.0\.1:7000/);
+      doesNotMatch(reported(), /relay: true/);
+      await sim.sleep(10_000);
+    }
+    await relay.restart();
+    await sim.until(() => reported() === "", { withinMs: 60_000 });
+  });
+}
+
+story("nodes that reach each other directly do not report the loss of their relay", async (sim) => {
+  const relay = await startRelay(sim);
+  const nodes = [await sim.simulation.addNode("ada"), await sim.simulation.addNode("bob")];
+  await Promise.all(nodes.map((node) => joinCounter(node, 2).when.online()));
+  relay.crash();
+  await sim.sleep(2_000);
+  for (const { network } of nodes) ok(network.status().problems.every(({ code }) => code !== "unreachable"));
+});
 
 story("nodes spread over the relays, reach each other through any, and replace a dead one", async (sim) => {
   const relays: SimulatedNode[] = [];
