@@ -2,7 +2,7 @@
 import { RunViolation } from "../../invariants/index.ts";
 import { CURRENT_IMAGE } from "./images.ts";
 import { EXPECT } from "./plan.ts";
-import { groupOf, PROBED } from "./pods.ts";
+import { groupOf, type Pod, PROBED } from "./pods.ts";
 import { FIRST, range, type Stage, shuffled } from "./stage.ts";
 
 /** A pod with a low ordinal has its vote this long after it is ready. */
@@ -32,14 +32,15 @@ export async function addGroup(stage: Stage): Promise<void> {
 }
 
 export async function returnFromZero(stage: Stage): Promise<void> {
-  const { simulation, random, pods } = stage;
+  const { simulation, random, plan, pods } = stage;
   const size = random.pick([3, 5, 6]);
   await pods.start(range(EXPECT, size));
   await pods.untilReady("a scale-up");
   if (random.chance(1, 2)) await restartInTurn(stage, range(0, size));
   await simulation.sleep(VOTES_MS);
   await Promise.all(range(0, size).map((ordinal) => pods.stop(ordinal)));
-  await startFromZero(stage, EXPECT);
+  // Without ordinals, zones may take votes from the first pods.
+  await startFromZero(stage, plan.zoneCount > 0 && !plan.hasOrdinals ? size : EXPECT);
 }
 
 /** The pods join in any order, and close seconds apart when the fleet scales to zero. */
@@ -76,15 +77,28 @@ async function restartInTurn({ pods }: Stage, ordinals: readonly number[]): Prom
 }
 
 function checkLowestVote({ pods }: Stage): void {
-  const lowest = range(0, VOTERS_MAX).map((ordinal) => `web-${ordinal}`);
+  // Each later vote goes to the lowest ordinal in the zones with the fewest votes so far.
+  const byOrdinal = range(0, pods.running.length).map((ordinal) => pods.get(ordinal));
+  const best = byOrdinal.splice(0, EXPECT);
+  const votesNextTo = ({ zone }: Pod): number => best.filter((pod) => pod.zone === zone).length;
+  while (best.length < VOTERS_MAX) {
+    const fewest = Math.min(...byOrdinal.map(votesNextTo));
+    best.push(
+      ...byOrdinal.splice(
+        byOrdinal.findIndex((pod) => votesNextTo(pod) === fewest),
+        1,
+      ),
+    );
+  }
+  const namesOf = (some: readonly Pod[]): string => `${some.map(({ node }) => node.name).sort()}`;
   for (const name of pods.groupNames) {
     const { members } = groupOf(pods.get(0), name);
-    const voters = pods.running
-      .filter(({ node }) => members.some(({ id, role }) => id === node.peerId && role === "voter"))
-      .map(({ node }) => node.name)
-      .sort();
-    if (voters.join() !== lowest.join())
-      throw new RunViolation("lowest-ordinals-vote", `the voters of ${name} are ${voters} after ${VOTES_MS} ms`);
+    const voters = namesOf(
+      pods.running.filter(({ node }) => members.some(({ id, role }) => id === node.peerId && role === "voter")),
+    );
+    if (voters === namesOf(best)) continue;
+    const text = `the voters of ${name} are ${voters} after ${VOTES_MS} ms, instead of ${namesOf(best)}`;
+    throw new RunViolation("lowest-ordinals-vote", text);
   }
 }
 

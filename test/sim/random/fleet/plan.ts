@@ -1,4 +1,5 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
+import { drawZoneCount } from "../zones.ts";
 
 export const EXPECT = 3;
 /** Seed n ends with the act at n modulo their number, so that consecutive seeds cover all of them. */
@@ -22,6 +23,8 @@ export interface FleetPlan {
   readonly hasOrdinals: boolean;
   /** `beacon`: the pods know only a node outside the group, so they learn of each other by gossip. */
   readonly bootstrap: "name" | "beacon";
+  /** Each pod that runs the current code is in one of so many zones. */
+  readonly zoneCount: number;
   readonly acts: readonly Act[];
 }
 
@@ -34,6 +37,7 @@ export function drawFleetPlan(seed: number, random: SeededRandom): FleetPlan {
     isDurable,
     hasOrdinals: random.chance(last === "late-closes" ? 3 : 2, 4),
     bootstrap: random.chance(1, 4) ? "beacon" : "name",
+    zoneCount: drawZoneCount(random.fork("zones")),
     acts: [random.chance(1, 4) ? "added-group" : random.pick(possible), last],
   };
 }

@@ -4,7 +4,8 @@ import type { IncarnationId } from "../../../../src/storage/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { failIfEnded } from "../collections/setup.ts";
 import { comes } from "../nodes/operators.ts";
-import { type Image, type Images, probeOf } from "./images.ts";
+import { drawZone } from "../zones.ts";
+import { CURRENT_IMAGE, type Image, type Images, probeOf } from "./images.ts";
 import { EXPECT, type FleetPlan } from "./plan.ts";
 
 const READY_MS = 60_000;
@@ -14,6 +15,7 @@ export const PROBED = "shop";
 export interface Pod {
   readonly node: SimulatedNode;
   readonly image: Image;
+  readonly zone: string | undefined;
   readonly groups: readonly CollectionGroup[];
   /** Requests `/readyz`. @returns why the pod is not ready, or undefined if it is */
   readonly probe: () => string | undefined;
@@ -32,6 +34,8 @@ export class Pods {
   readonly images: Images;
   readonly #simulation: Simulation;
   readonly #plan: FleetPlan;
+  /** A pod stays in the zone of its volume. */
+  readonly #zones = new Map<string, string | undefined>();
   readonly #running = new Map<number, Pod>();
   /** The pods that the DNS name lists, ready or not. That includes those on a host that has lost its power. */
   readonly #listed = new Set<string>();
@@ -69,7 +73,7 @@ export class Pods {
   /** @param wanted - default: any image */
   async start(ordinals: readonly number[], wanted?: Image): Promise<void> {
     const simulation = this.#simulation;
-    const { isDurable, hasOrdinals } = this.#plan;
+    const { isDurable, hasOrdinals, zoneCount } = this.#plan;
     const bootstrap = this.#plan.bootstrap === "name" ? "web:7000" : await this.#startBeacon();
     for (const ordinal of ordinals) {
       const name = `web-${ordinal}`;
@@ -78,13 +82,17 @@ export class Pods {
       const image = wanted ?? this.images.draw();
       simulation.trace.add(name, `runs ${image.version}`);
       simulation.creatorOf = () => image.createNode;
+      if (known === undefined) this.#zones.set(name, drawZone(simulation.random.fork(`zone of ${name}`), zoneCount));
+      // The release rejects the option.
+      const zone = image === CURRENT_IMAGE ? this.#zones.get(name) : undefined;
+      simulation.optionsAtStart = (node) => (node.name === name && zone !== undefined ? { zone } : {});
       await known?.restart({ keepDisk: isDurable });
       const node = known ?? (await simulation.addNode(name, { nodeName: name, bootstrap }, { isDurable }));
       const options = { expect: EXPECT, ...(hasOrdinals && { formation: ordinal }) };
       const groups = this.groupNames.map((group) => node.network.collections.join(group, options));
       for (const group of groups) failIfEnded({ simulation }, { node, life: node.machine.life, group });
       const probe = probeOf(image, node.network, `/readyz?group=${PROBED}`);
-      this.#running.set(ordinal, { node, image, groups, probe });
+      this.#running.set(ordinal, { node, image, zone, groups, probe });
     }
   }
 

@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../../../../src/env/index.ts";
+import { LIMITS, type SeededRandom } from "../../../../src/env/index.ts";
 import { peerOf } from "../../../../src/groups/index.ts";
 import type { CollectionGroup } from "../../../../src/index.ts";
 import type { SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
@@ -6,6 +6,7 @@ import type { IncarnationId } from "../../../../src/storage/index.ts";
 import { RunViolation, type ScalingInvariantName } from "../../invariants/index.ts";
 import { failIfEnded } from "../collections/setup.ts";
 import { comes } from "../nodes/operators.ts";
+import { drawZone } from "../zones.ts";
 import { PODS_MAX, type ScalingPlan } from "./plan.ts";
 
 const GROUP = "shop";
@@ -19,6 +20,7 @@ const PODS_WITH_LOW_EXPECT = ["web-0", "web-5"];
 export interface Pod {
   readonly name: string;
   readonly node: SimulatedNode;
+  readonly zone: string | undefined;
   readonly hasDisk: boolean;
   readonly isScript: boolean;
   group: CollectionGroup;
@@ -122,6 +124,18 @@ export class Fleet {
     const isSettled = (): boolean =>
       this.configurations.length === 1 && this.voters.length >= this.votesToFill && this.voters.every(isRunning);
     await this.expect("survives-scaling", "the running members must get the votes", isSettled);
+    await this.expect("survives-scaling", "the votes must spread over the zones", () => isSettled() && this.#isSpread);
+  }
+
+  /** No server without a vote is in a zone that has two votes fewer than another. */
+  get #isSpread(): boolean {
+    const { voters, servers } = this;
+    if (this.#plan.zoneCount === 0) return true;
+    const votesNextTo = ({ zone }: Pod): number => voters.filter((voter) => voter.zone === zone).length;
+    const most = Math.max(...voters.map(votesNextTo));
+    return (
+      voters.length <= LIMITS.votersMax && servers.every((pod) => voters.includes(pod) || votesNextTo(pod) >= most - 1)
+    );
   }
 
   /** Does what a process does on SIGTERM. */
@@ -178,8 +192,19 @@ export class Fleet {
   }
 
   async #add(name: string, hasDisk: boolean, isScript: boolean): Promise<Pod> {
-    const node = await this.#simulation.addNode(name, { nodeName: name }, { isDurable: hasDisk });
-    const pod: Pod = { name, node, hasDisk, isScript, group: this.#join(node), state: "starting", sinceMs: this.nowMs };
+    const random = this.#simulation.random.fork(`zone of ${name}`);
+    const zone = isScript && random.chance(1, 2) ? undefined : drawZone(random, this.#plan.zoneCount);
+    const node = await this.#simulation.addNode(name, { nodeName: name, zone }, { isDurable: hasDisk });
+    const pod: Pod = {
+      name,
+      node,
+      zone,
+      hasDisk,
+      isScript,
+      group: this.#join(node),
+      state: "starting",
+      sinceMs: this.nowMs,
+    };
     this.pods.push(pod);
     this.onJoin(pod);
     return pod;

@@ -1,4 +1,5 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
+import { drawZoneCount } from "../zones.ts";
 
 export type Act = "scale-down" | "full-stop" | "short-lived" | "outage";
 
@@ -9,6 +10,8 @@ export interface ScalingPlan {
   readonly maxVoters: number;
   /** The number of voters that the group must keep. */
   readonly floor: number;
+  /** Each server is in one of so many zones, and so is every other script. */
+  readonly zoneCount: number;
   readonly acts: readonly Act[];
 }
 
@@ -19,5 +22,6 @@ export function drawScalingPlan(random: SeededRandom): ScalingPlan {
   const maxVoters = expect <= 3 && random.chance(1, 6) ? 3 : 5;
   const acts: Act[] = [random.pick(["full-stop", "full-stop", "short-lived", "outage"] as const)];
   acts.splice(random.below(2), 0, random.pick(["scale-down", "scale-down", "full-stop"] as const));
-  return { expect, maxVoters, floor: Math.min(maxVoters, Math.max(3, expect)), acts };
+  const zoneCount = drawZoneCount(random.fork("zones"));
+  return { expect, maxVoters, floor: Math.min(maxVoters, Math.max(3, expect)), zoneCount, acts };
 }
