@@ -212,6 +212,6 @@ it("a zone is critical if it has half of the votes, and the possible voters are 
     const zones = [...voters, ...learners].map((name, at) => [IDS[at], name === "-" ? undefined : name]);
     return criticalZone(new Map(zones as [MemberId, string][]), IDS.slice(0, voters.length))?.zone;
   };
-  deepEqual([critical("aaabc"), critical("abbc"), critical("aab", "c"), critical("cc-", "ab")], [..."abac"]);
+  deepEqual([critical("aaabc"), critical("abbc"), critical("aab", "c"), critical("ab-cc")], [..."abac"]);
   deepEqual([critical("aabbc"), critical("abc"), critical("aaabb"), critical("aab", "-")], Array(4).fill(undefined));
 });

@@ -28,15 +28,16 @@ export function neighborsOf(view: ZoneView, member: MemberId, voters: readonly M
   return zone === undefined ? 0 : voters.filter((voter) => voter !== member && view.zoneOf(voter) === zone).length;
 }
 
-/** A zone without which the voters are no quorum, although the possible voters are in enough zones. */
+/** A zone without which the voters are no quorum, although the possible voters are in enough zones. A voter without a zone counts in each. */
 export function criticalZone(
   zones: Zones,
   voters: readonly MemberId[],
 ): { readonly zone: string; readonly votes: number } | undefined {
   const names = new Set([...zones.values()].filter((zone) => zone !== undefined));
   if (names.size < ZONES_MIN) return undefined;
+  const known = voters.filter((voter) => zones.has(voter));
   return [...names]
     .sort()
-    .map((zone) => ({ zone, votes: voters.filter((voter) => zones.get(voter) === zone).length }))
+    .map((zone) => ({ zone, votes: known.filter((voter) => (zones.get(voter) ?? zone) === zone).length }))
     .find(({ votes }) => votes * 2 >= voters.length);
 }

@@ -35,7 +35,8 @@ export class ZoneMajority {
     const isLasting = nowMs - (this.#sinceMs ?? nowMs) >= DEPLOY_QUIET_MS;
     if (critical === undefined || !isLasting) return problems.end("zone-majority", "");
     if (raftNode?.isLeader !== true) return problems.withdraw("zone-majority", "");
-    const risk = `group \`${group}\` would stop if zone \`${critical.zone}\` failed, which has ${critical.votes} of its ${voters.length} voters`;
+    const [stops, has] = voters.every((one) => zones.get(one)) ? ["would stop", "has"] : ["could stop", "may have"];
+    const risk = `group \`${group}\` ${stops} if zone \`${critical.zone}\` failed, which ${has} ${critical.votes} of its ${voters.length} voters`;
     problems.begin("zone-majority", "", `${risk}: ${this.#fixFor(zones)}`);
   }
 

@@ -15,7 +15,7 @@ for (const old of ["a1", "c2"]) {
     equal(fleet.spread, "aaabb");
     await fleet.assertAtRest();
     await nodes.sleep(100_000);
-    match(fleet.advisories.join(), new RegExp(`set \`zone\` .*\`${old}\``));
+    match(fleet.advisories.join(), new RegExp(`zone \`a\` .* 3 of its 5 voters: set \`zone\` .*\`${old}\``));
     fleet.overrides.clear();
     await fleet.restart(old);
     await nodes.sleep(15_000);
