@@ -9,6 +9,7 @@ import { comes, operate, seize } from "../nodes/operators.ts";
 import type { Episode, GroupEpisodeContext } from "../nodes/scene.ts";
 import { type Client, type CollectionsRunContext, isAlive, pause } from "./client.ts";
 import { LEASE_MS, type LockUsage } from "./locks.ts";
+import { OBSERVER } from "./plan.ts";
 
 /** What an episode may use in a collections run. */
 export interface CollectionsEpisodeContext extends GroupEpisodeContext {
@@ -170,6 +171,53 @@ async function emptyBallast(scene: CollectionsEpisodeContext): Promise<void> {
   }
 }
 
+const Photos = defineMap<number, string>("photos");
+/** A slow link keeps the import small, and so the run cheap. It takes two leases. */
+const IMPORT = { bytesPerSecond: 20_000, photos: 20, photoBytes: 10_000 } as const;
+
+/**
+ * An observer holds a lock, and falls behind during an import, so only the voters can confirm its renewals. It may then be unable to send for about a
+ * lease, while their answers are still in flight, and a different member waits for the lock.
+ */
+const slowImport: CollectionsEpisode = async (scene) => {
+  const { simulation, random, locks } = scene;
+  const node = simulation.nodes.find(({ name }) => name === OBSERVER);
+  if (node === undefined) return;
+  await seize(scene, [node]);
+  const other = random.pick(simulation.nodes.filter((one) => one !== node));
+  const delayUs = random.pick([0, 1_000_000]);
+  const slowLink: NetworkFault = {
+    kind: "rate-limit",
+    concerns: (_, to) => to === node.address,
+    delay: { fromUs: delayUs, toUs: delayUs },
+    bytesPerSecond: IMPORT.bytesPerSecond,
+  };
+  const mute: NetworkFault = { kind: "cut-one-way", concerns: (from) => from === node.address, isBlocking: true };
+  await scene.runOn(node, (client) =>
+    locks.withLock(client, { key: "photos", waits: true }, async (lease) => {
+      void scene.runOn(other, (rival) =>
+        locks.withLock(rival, { key: "photos", waits: true }, () => pause(rival.home, 1_000)),
+      );
+      simulation.networkFaults.begin(slowLink);
+      let position = 0;
+      await scene.runOn(other, async (importer) => {
+        const photos = Array.from({ length: IMPORT.photos }, (_, key) => [key, "x".repeat(IMPORT.photoBytes)] as const);
+        await importer.call("setMany", (options) => importer.group.collection(Photos).setMany(photos, options));
+        ({ position } = importer.group);
+      });
+      await simulation.sleep(random.between(LEASE_MS, 1.5 * LEASE_MS));
+      if (lease.isHeld && client.group.position < position) simulation.faults.count("import");
+      if (random.chance(2, 3)) simulation.networkFaults.begin(mute);
+      await simulation.sleep(random.between(LEASE_MS / 2, 1.5 * LEASE_MS));
+      simulation.networkFaults.end(mute);
+      await simulation.sleep(random.between(0, LEASE_MS));
+      simulation.networkFaults.end(slowLink);
+    }),
+  );
+  for (const fault of [mute, slowLink]) simulation.networkFaults.end(fault);
+  scene.release(node);
+};
+
 /** More concurrent writes than a member may have in flight. */
 const WRITERS = 4_120;
 /** A slow link keeps the member saturated with few writes per second, which keeps the run cheap. */
@@ -215,4 +263,5 @@ export const COLLECTIONS_EPISODES: CollectionsEpisodes = {
   "majority-restart": majorityRestart,
   flapping,
   "full-group": fullGroup,
+  import: slowImport,
 };

@@ -24,6 +24,8 @@ export interface CollectionsPlan {
   readonly maxBytes: number | undefined;
 }
 
+export const OBSERVER = "eve";
+
 export const FAULTS: readonly FaultKind[] = [
   "delay",
   "stall",
@@ -46,7 +48,7 @@ export const FAULTS: readonly FaultKind[] = [
   "restart-all",
 ];
 /** These last long or cost much, so a run has at most one, in place of two other faults. */
-export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping", "full-group"];
+export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping", "full-group", "import"];
 const FAULTS_OF_A_RUN = 6;
 /** Holds all that the clients write in a run that is not busy. */
 const SMALL_MAX_BYTES = 384 * 1_024;
@@ -63,7 +65,7 @@ export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
   faults.sort((one, two) => Number(two === "flapping") - Number(one === "flapping"));
   return {
     founders: ["ada", "bob", "cyd"],
-    observers: [],
+    observers: faults.includes("import") ? [OBSERVER] : [],
     joiners,
     // Logs are compacted often, so that a member that was away needs a snapshot.
     tuning: {

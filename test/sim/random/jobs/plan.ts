@@ -1,6 +1,6 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import type { FaultKind } from "../../../../src/sim/fault-counter.ts";
-import { type CollectionsPlan, drawCollectionsPlan, FAULTS } from "../collections/plan.ts";
+import { type CollectionsPlan, drawCollectionsPlan, FAULTS, OBSERVER } from "../collections/plan.ts";
 
 /** `tasks` have no key, `orders` have one, `ticks` come from a schedule, and `feed` follows a list. */
 export const QUEUES = ["tasks", "orders", "ticks", "feed"] as const;
@@ -24,12 +24,14 @@ export function drawJobsPlan(random: SeededRandom): JobsPlan {
   const base = drawCollectionsPlan(random);
   const faults = [random.pick(WORKER_FAULTS), ...base.joiners.map((): FaultKind => "late-join")];
   while (faults.length < 6) faults.splice(random.below(faults.length + 1), 0, random.pick(OTHER_FAULTS));
+  const observers = random.chance(1, 2) ? [OBSERVER] : [];
+  if (observers.length > 0 && random.chance(1, 2)) faults.splice(random.below(faults.length), 0, "import");
   const rate = (from: number, to: number): PlannedLimit =>
     random.chance(1, 2) ? { rate: { count: random.between(from, to), perMs: random.pick([500, 1_000]) } } : {};
   const limit = (): PlannedLimit => ({ ...(random.chance(2, 3) && { running: random.between(2, 5) }), ...rate(5, 10) });
   return {
     ...base,
-    observers: random.chance(1, 2) ? ["eve"] : [],
+    observers,
     faults,
     thinkMsMax: random.pick([600, 1_200]),
     hasSaturation: false,
