@@ -184,21 +184,17 @@ const slowImport: CollectionsEpisode = async (scene) => {
   const node = simulation.nodes.find(({ name }) => name === OBSERVER);
   if (node === undefined) return;
   await seize(scene, [node]);
-  const other = random.pick(simulation.nodes.filter((one) => one !== node));
-  const delayUs = random.pick([0, 1_000_000]);
-  const slowLink: NetworkFault = {
-    kind: "rate-limit",
-    concerns: (_, to) => to === node.address,
-    delay: { fromUs: delayUs, toUs: delayUs },
-    bytesPerSecond: IMPORT.bytesPerSecond,
-  };
+  const others = simulation.nodes.filter((one) => one !== node);
+  const other = random.pick(others);
+  const { links } = simulation;
+  const slow = { delayUs: random.pick([0, 1_000_000]), bytesPerSecond: IMPORT.bytesPerSecond };
   const mute: NetworkFault = { kind: "cut-one-way", concerns: (from) => from === node.address, isBlocking: true };
   await scene.runOn(node, (client) =>
     locks.withLock(client, { key: "photos", waits: true }, async (lease) => {
       void scene.runOn(other, (rival) =>
         locks.withLock(rival, { key: "photos", waits: true }, () => pause(rival.home, 1_000)),
       );
-      simulation.networkFaults.begin(slowLink);
+      for (const { name } of others) links.set(name, OBSERVER, slow);
       let position = 0;
       await scene.runOn(other, async (importer) => {
         const photos = Array.from({ length: IMPORT.photos }, (_, key) => [key, "x".repeat(IMPORT.photoBytes)] as const);
@@ -211,10 +207,10 @@ const slowImport: CollectionsEpisode = async (scene) => {
       await simulation.sleep(random.between(LEASE_MS / 2, 1.5 * LEASE_MS));
       simulation.networkFaults.end(mute);
       await simulation.sleep(random.between(0, LEASE_MS));
-      simulation.networkFaults.end(slowLink);
     }),
   );
-  for (const fault of [mute, slowLink]) simulation.networkFaults.end(fault);
+  simulation.networkFaults.end(mute);
+  for (const { name } of others) links.set(name, OBSERVER, links.defaultOf?.(name, OBSERVER) ?? { delayUs: 0 });
   scene.release(node);
 };
 
