@@ -28,13 +28,19 @@ it("`status` warns about two voters, and with `vote` either replica can stop", {
   equal(before.exitCode, 0);
   match(before.stdout, /^shop: healthy.*· group `shop` has only two voters, so writes stop if either one fails/s);
 
-  const voter = startMosaik(["vote", "shop", "web", "--data-dir", join(folder, "voter")], { env });
+  const voter = startMosaik(["vote", "shop", "web", "--data-dir", join(folder, "voter")], {
+    env: { ...env, MOSAIK_ZONE: "witness" },
+  });
   const exit = once(voter, "exit");
   t.after(() => voter.kill("SIGKILL"));
   const hasThreeVoters = (network: Network): boolean => network.status().groups.every(({ voters }) => voters === 3);
   while (![ada, bob].every(hasThreeVoters)) await sleep(50, undefined, { signal: t.signal });
-  const { verdict, notes } = JSON.parse((await mosaik(["status", "--json"], env)).stdout);
+  const { verdict, notes, nodes } = JSON.parse((await mosaik(["status", "--json"], env)).stdout);
   deepEqual([verdict, notes], ["well", []]);
+  deepEqual(
+    nodes.flatMap(({ zone = [] }) => zone),
+    ["witness"],
+  );
   equal(readdirSync(join(folder, "voter", "groups")).length, 2);
 
   // On disk a stopped member keeps its vote, so the survivor needs the third voter for a quorum.
