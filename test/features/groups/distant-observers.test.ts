@@ -1,5 +1,5 @@
 // An observer that is far from its voters, or that reaches only some of them.
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { fetchHandler } from "../../../src/http/index.ts";
 import { defineMachine } from "../../../src/index.ts";
@@ -76,7 +76,7 @@ play("an observer that cannot reach the leader is offline and says why, but stay
   await sim.sleep(30_000);
   await failCalls(far, 3);
   deepEqual([far.group.state, probe()], ["online", [200, 200]]);
-  await Promise.all([failCalls(far, 2), far.group.when.offline({ timeoutMs: 2_000 })]);
+  await Promise.all([failCalls(far, 2), doesNotReject(far.group.when.offline({ timeoutMs: 2_000 }))]);
 
   const reason = /cannot connect to .* at [\d.:]+, the leader of group `orders`/;
   await expectProblem(cluster, far, "unreachable", reason);
