@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { counted, type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { asleep } from "./hibernation-kit.ts";
 import { changesIn, podsOf } from "./pods-kit.ts";
 import { NINE, ZonedFleet } from "./zones-kit.ts";
@@ -146,11 +147,18 @@ scenario(
   "a zone with three of five members is reported while the group hibernates, until a sixth joins",
   async (nodes) => {
     const fleet = await rolledOut(nodes, ["a1", "a2", "a3", "b1", "c1"]);
-    await nodes.sleep(100_000);
-    match(fleet.advisories.join("\n"), /^.* zone `a` failed, which has 3 of its 5 voters: start more members.*$/);
+    await fleet.of("b1").transferLeadership(nodes.network("b1").peerId);
+    await nodes.sleep(30_000);
+    await expectProblem(
+      nodes,
+      "b1",
+      "zone-majority",
+      /zone `a` failed, which has 3 of its 5 voters: start more members/,
+    );
     for (const name of fleet.voters.names) equal(asleep(nodes, name), 1);
-    await fleet.grow(["c2"]);
-    await nodes.sleep(5_000);
+    await fleet.start(["c2"]);
+    await expectResolved(nodes, "b1", "zone-majority");
+    await nodes.sleep(1_000);
     deepEqual([fleet.spread, fleet.advisories], ["aabcc", []]);
   },
 );
