@@ -90,11 +90,12 @@ scenario("the leader compacts its log again if a voter's disk stalls its transfe
   const attach = disk.attach.bind(disk);
   disk.attach = (storage) => {
     const create = storage.createSnapshot.bind(storage);
-    storage.createSnapshot = (place) => nodes.sleep(50_000).then(() => create(place));
+    storage.createSnapshot = (place) => nodes.sleep(100_000).then(() => create(place));
     attach(storage);
   };
   const lag = await restart();
-  await nodes.sleep(45_000);
+  // The voter renews its request for 30 seconds, and the leader keeps the log for another 60.
+  await nodes.sleep(95_000);
   const before = baseOf(nodes);
   await compact(nodes, writer);
   await compact(nodes, writer);
@@ -111,20 +112,21 @@ scenario("the leader keeps its log while a voter downloads a snapshot slowly fro
 });
 
 scenario("a member that cannot reach the log after a sync downloads the next snapshot", async (nodes) => {
-  const slow = slowSession(nodes, 16_000);
+  const slow = slowSession(nodes, 22_000);
   const { writer, restart } = await voterBehind(
     nodes,
     machineOf({
-      session: (table, sync) => {
+      session: async (table, sync) => {
         void nodes.sleep(1_000).then(() => nodes.cut(["lag"], ["a"]));
         // The leader has compacted its log by then. A member that is still cut off at the end would get the entries from the follower.
-        void nodes.sleep(14_000).then(() => nodes.heal());
-        return slow(table, sync);
+        void nodes.sleep(64_000).then(() => nodes.heal());
+        // A session ends if it makes no request for 30 seconds.
+        for (let round = 0; round < 3; round++) await slow(table, sync);
       },
     }),
   );
   const lag = await restart();
-  await writeUntil(nodes, writer, 30_000, () => lag.position === writer.position);
+  await writeUntil(nodes, writer, 80_000, () => lag.position === writer.position);
   const { synced, fetched } = countsOf(nodes, "lag");
   deepEqual({ synced, fetched }, { synced: 1, fetched: 2 });
 });
