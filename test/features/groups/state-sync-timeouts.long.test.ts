@@ -30,6 +30,8 @@ scenario("a provider that never replies is replaced by another", (nodes) =>
 scenario("after a faulty session, the next snapshot is fetched without trying a sync", async (nodes) => {
   const { caughtUp, writer } = await fallBehind(nodes, { session: () => Promise.reject(new Error("oops")) });
   await caughtUp();
+  // The provider learns from the next status that the copy is complete.
+  await nodes.sleep(2_000);
   nodes.cut(["lag"], ["p0"]);
   // The connection times out, and the provider stops keeping the log after the first snapshot.
   await nodes.sleep(11_000);
