@@ -9,10 +9,10 @@
  */
 export type { Faults } from "./background-faults.ts";
 export {
-  type LinkOptions,
   type Scenario,
   type Sim,
   type SimApp,
+  type SimLinkOptions,
   type SimMember,
   type SimNode,
   type SimulateOptions,

@@ -43,7 +43,7 @@ export interface SimApp<App> extends SimNode {
 }
 
 /** The options of `sim.link`. */
-export type LinkOptions = {
+export type SimLinkOptions = {
   /** The delay in each direction, which is half of a round trip. It is added to `faults.delayMs`. Default 0. */
   readonly delayMs?: number | undefined;
   /** The bandwidth in each direction, in megabits per second. Default: no limit. */
@@ -92,7 +92,7 @@ export interface Sim {
    * @example
    * sim.link(branch, [ada, bob], { delayMs: 75, mbitPerSecond: 20 }); // a round trip takes 150 ms
    */
-  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: LinkOptions): void;
+  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: SimLinkOptions): void;
   /**
    * Waits in virtual time, while all nodes run. The wait belongs to no node, so it continues after a crash: in a node's
    * own code, use `network.clock.sleep`.
@@ -331,7 +331,7 @@ export class Director implements Sim {
     this.#cuts.clear();
   }
 
-  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: LinkOptions): void {
+  link(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: SimLinkOptions): void {
     const speed = linkSpeedOf(options);
     const [senders, receivers] = [this.#nodesOf(from), this.#nodesOf(to)];
     const { links, trace } = this.simulation;
@@ -367,7 +367,7 @@ export class Director implements Sim {
 }
 
 /** @throws `bad-option` that names the field */
-function linkSpeedOf(options: LinkOptions): LinkSpeed {
+function linkSpeedOf(options: SimLinkOptions): LinkSpeed {
   checkFields(options, "options", ["delayMs", "mbitPerSecond", "oneWay"]);
   const { delayMs = 0, mbitPerSecond = Number.POSITIVE_INFINITY, oneWay = false } = options;
   const shown = (value: unknown): string => (typeof value === "number" ? String(value) : kindOf(value));

@@ -1,7 +1,7 @@
 import { ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { defineService } from "../services/index.ts";
-import { type LinkOptions, type Sim, type SimNode, simulate } from "./simulate.ts";
+import { type Sim, type SimLinkOptions, type SimNode, simulate } from "./simulate.ts";
 
 const SERVICES = ["first", "second"].map((name) => defineService<Uint8Array, number>(name));
 const MEGABYTE = new Uint8Array(1_000_000);
@@ -99,7 +99,7 @@ test("invalid options of a link are rejected by name", async () => {
     async (sim) => {
       const [ada, far] = [await sim.node("ada"), await sim.node("far")];
       for (const [options, message] of mistakes)
-        throws(() => sim.link(ada, far, options as LinkOptions), { code: "bad-option", message });
+        throws(() => sim.link(ada, far, options as SimLinkOptions), { code: "bad-option", message });
     },
     { seeds: 1 },
   );
