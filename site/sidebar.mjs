@@ -35,7 +35,13 @@ const MANUAL = {
     "guides/adapters",
   ],
   "Testing and tracing": ["guides/testing", "guides/tracing"],
-  "Network and security": ["guides/networking", "guides/access", "guides/tickets", "guides/confidential-computing"],
+  "Network and security": [
+    "guides/networking",
+    "guides/regions",
+    "guides/access",
+    "guides/tickets",
+    "guides/confidential-computing",
+  ],
   Migrating: ["guides/instead-of", "guides/from-rust"],
   Deploying: [
     "operating/deploy",
