@@ -2,8 +2,10 @@ import type { Clock } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 
 /** A TCP connection that has carried little needs three round trips for this much. */
-const FIRST_BYTES = 64 * 1024;
-const BYTES_MIN = 32 * 1024;
+const FIRST_BYTES_MAX = 64 * 1024;
+const FIRST_BYTES_MIN = 16 * 1024;
+/** Links to one peer can all start a burst at the same time, so their first windows share this much. */
+const FIRST_BYTES_SHARED = 256 * 1024;
 /** A traffic shaper lets the first bytes pass at any speed, so a fast receipt proves only so much. */
 const GROWTH_MAX = 4;
 const MARKS_PER_WINDOW = 8;
@@ -32,10 +34,12 @@ interface Mark {
  * and the leader could send its entries back only afterwards.
  */
 export class PaceWindow {
+  /** How many links to the same peer may be paced. */
+  linkCount = 1;
   readonly #timeoutMs: number;
   readonly #clock: Clock;
   readonly #marks: Mark[] = [];
-  #width = FIRST_BYTES;
+  #width = FIRST_BYTES_MAX;
   #sent = 0;
   #marked = 0;
   #received = 0;
@@ -60,9 +64,11 @@ export class PaceWindow {
 
   /** Forgets what was measured before a quiet time. Call it before `room`, unless bytes are waiting. */
   refresh(): void {
-    if (this.#marks.length > 0 || this.#roundTripMs === Number.POSITIVE_INFINITY) return;
-    if (this.#clock.monotonicMs() - this.#receiptMs < QUIET_MS) return;
-    if (!this.#isNear) this.#width = FIRST_BYTES;
+    if (this.#marks.length > 0) return;
+    const width = this.#isNear ? this.#width : this.#firstBytes;
+    const isMeasured = this.#roundTripMs !== Number.POSITIVE_INFINITY;
+    if (isMeasured ? this.#clock.monotonicMs() - this.#receiptMs < QUIET_MS : width === this.#width) return;
+    this.#width = width;
     this.#roundTripMs = this.#oneWayMs = Number.POSITIVE_INFINITY;
     this.#received = this.#marked = this.#sent;
   }
@@ -73,7 +79,9 @@ export class PaceWindow {
 
   /** @returns true if the caller must send a mark now */
   takeMark(): boolean {
-    if (this.#sent - this.#marked < Math.max(MARK_BYTES_MIN, this.#width / MARKS_PER_WINDOW)) return false;
+    // A full window must contain a mark, because only a receipt makes room.
+    const gapBytes = Math.max(Math.min(MARK_BYTES_MIN, this.#width / 2), this.#width / MARKS_PER_WINDOW);
+    if (this.#sent - this.#marked < gapBytes) return false;
     this.#marked = this.#sent;
     this.#marks.push({ sentMs: this.#clock.monotonicMs(), upTo: this.#sent, bytes: this.#sent - this.#received });
     return true;
@@ -94,7 +102,11 @@ export class PaceWindow {
     const factor = Math.min(GROWTH_MAX, this.#targetMs / ownDelayMs, limitMs / delayMs);
     // An early receipt for a few bytes does not show that the window is too wide.
     const width = (factor >= 1 ? Math.max : Math.min)(this.#width, mark.bytes * factor);
-    this.#width = Math.max(BYTES_MIN, width);
+    this.#width = Math.max(this.#firstBytes / 2, width);
+  }
+
+  get #firstBytes(): number {
+    return Math.min(FIRST_BYTES_MAX, Math.max(FIRST_BYTES_MIN, FIRST_BYTES_SHARED / this.linkCount));
   }
 
   /**

@@ -21,7 +21,7 @@ export const RECEIPT = extensible(KIND.receipt, field.u32);
  * the room in the window leaves in pieces, so it can be overtaken too. The pieces of a frame, joined, are that frame with its header.
  */
 export class FramePacer {
-  readonly #window: PaceWindow;
+  readonly window: PaceWindow;
   readonly #outbox: FrameOutbox;
   readonly #onDrain: () => void;
   readonly #held = new LinkedList<Frame>();
@@ -32,7 +32,7 @@ export class FramePacer {
 
   /** @param onDrain - called when the queue has room again after `add` returned false */
   constructor(window: PaceWindow, outbox: FrameOutbox, onDrain: () => void) {
-    this.#window = window;
+    this.window = window;
     this.#outbox = outbox;
     this.#onDrain = onDrain;
   }
@@ -45,8 +45,8 @@ export class FramePacer {
   add(kind: number, payload: Uint8Array): boolean {
     if (this.#heldBytes === 0) {
       if (payload.length < COUNTED_BYTES_MIN) return this.#outbox.add(kind, payload);
-      this.#window.refresh();
-      if (payload.length <= this.#window.room) return this.#send(kind, payload);
+      this.window.refresh();
+      if (payload.length <= this.window.room) return this.#send(kind, payload);
     }
     this.#held.push({ kind, payload });
     this.#heldBytes += FRAME_HEADER_BYTES + payload.length;
@@ -58,7 +58,7 @@ export class FramePacer {
 
   /** See `PaceWindow.onReceipt`. */
   onReceipt(peerMs: number): void {
-    this.#window.onReceipt(peerMs);
+    this.window.onReceipt(peerMs);
     // The window may have shrunk below the bytes that no mark follows yet.
     this.#markIfDue();
     this.#release();
@@ -78,7 +78,7 @@ export class FramePacer {
   }
 
   #release(): void {
-    while (this.#heldBytes > 0 && this.#window.room > 0) this.#releaseNext(this.#window.room);
+    while (this.#heldBytes > 0 && this.window.room > 0) this.#releaseNext(this.window.room);
   }
 
   /** Sends the first frame, or its next piece. */
@@ -101,13 +101,13 @@ export class FramePacer {
 
   #send(kind: number, payload: Uint8Array): boolean {
     const hasRoom = this.#outbox.add(kind, payload);
-    this.#window.onSent(payload.length);
+    this.window.onSent(payload.length);
     this.#markIfDue();
     return hasRoom;
   }
 
   #markIfDue(): void {
-    if (this.#window.takeMark()) this.#outbox.add(KIND.mark, EMPTY);
+    if (this.window.takeMark()) this.#outbox.add(KIND.mark, EMPTY);
   }
 }
 

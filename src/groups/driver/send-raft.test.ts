@@ -26,7 +26,7 @@ function framesOf(envelopes: readonly Envelope[]): MemberFrame[] {
   };
   const connections = { get: () => connection } as unknown as MemberConnections;
   const from = { self: ADA, incarnation: HOME, groupId: peer("group"), connections, sharedLinks: sharedLinks() };
-  sendRaft({ ...from, timing: { electionTimeoutMs: 1_000 }, isResting: () => false }, envelopes);
+  sendRaft({ ...from, timing: { electionTimeoutMs: 1_000 }, groupCount: () => 1, isResting: () => false }, envelopes);
   return frames;
 }
 

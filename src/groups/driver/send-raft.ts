@@ -13,6 +13,8 @@ export interface RaftSender {
   readonly connections: MemberConnections;
   readonly sharedLinks: SharedHeartbeatLinks;
   readonly timing: { readonly electionTimeoutMs: number };
+  /** The number of groups on this node. */
+  groupCount(): number;
   /** The group has been idle for a second. */
   isResting(): boolean;
 }
@@ -33,7 +35,7 @@ export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void
     if (connection?.member !== to || connection.status.incarnation !== incarnation) continue;
     const frame = connection.raftFrame(self, incarnation, envelopes.slice(start, end));
     if (mayShare && sharedLinks.send(groupId, connection, frame)) continue;
-    connection.pace(timing.electionTimeoutMs);
+    connection.pace(timing.electionTimeoutMs, from.groupCount());
     connection.send(frame);
     const heartbeat = connection.link.heldBytes > 0 ? heartbeatOf(frame.messages) : undefined;
     if (heartbeat !== undefined) connection.sendHeartbeatAhead(self, incarnation, heartbeat);
