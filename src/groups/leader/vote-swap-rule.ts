@@ -23,7 +23,8 @@ export interface SwapView extends DiskView, OrdinalView, ZoneView {
 
 /** `newcomer` gets the vote of `displaced`. */
 export interface Swap {
-  readonly newcomer: MemberId;
+  /** Undefined if the group is better off without that vote. */
+  readonly newcomer: MemberId | undefined;
   readonly displaced: MemberId;
   /** If the leader is displaced: the voters that could lead instead, best first and those in its zone before all others. Only another leader can remove it. */
   readonly nextLeaders: readonly MemberId[];
@@ -79,7 +80,19 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
     const displaced = movable.findLast((voter) => mayDisplace(view, newcomer, voter));
     if (displaced !== undefined) return { newcomer, displaced, nextLeaders: displaced === self ? nextLeaders : [] };
   }
-  return undefined;
+  const displaced = movable.findLast((voter) => isSurplus(view, voter));
+  return displaced && { newcomer: undefined, displaced, nextLeaders: displaced === self ? nextLeaders : [] };
+}
+
+/** Four voters in three zones stop with the zone that has two of them. Three survive the loss of any zone, and of as many members. */
+function isSurplus(view: SwapView, voter: MemberId): boolean {
+  const { voters, floor, volatile } = view;
+  const staying = voters.filter((one) => one !== voter);
+  if (voters.length !== 4 || floor > 3 || isFirstPod(view, voter)) return false;
+  const zones = new Set(staying.map((one) => view.zoneOf(one)));
+  if (zones.size < staying.length || !zones.has(view.zoneOf(voter))) return false;
+  if (!volatile.has(voter) && staying.some((one) => volatile.has(one))) return false;
+  return claimOf(view, voter).neverLeads || staying.filter((one) => !claimOf(view, one).neverLeads).length >= 2;
 }
 
 /**

@@ -1,12 +1,14 @@
 import type { MemberId } from "../../raft/index.ts";
 import { TICK_MS } from "../driver/ticks.ts";
-import { findSwap, type SwapView } from "./vote-swap-rule.ts";
+import { findSwap, type Swap, type SwapView } from "./vote-swap-rule.ts";
 import { isHeardByMajority, type MembershipChange, type MembershipView } from "./voter-change-rule.ts";
 
 /** A learner takes a live voter's vote only after it has been caught up this long, so that a process that crashes on startup does not. */
 export const SWAP_AFTER_TICKS = 2_000 / TICK_MS;
 /** A swap is undone if the new voters are not all healthy within this time. A failed leadership transfer is repeated after as long. */
 const TIMEOUT_TICKS = 5_000 / TICK_MS;
+/** A surplus vote is removed only after this time, because a fifth voter that is restarting usually returns sooner. */
+const SURPLUS_AFTER_TICKS = 30_000 / TICK_MS;
 
 export interface SwapperView extends MembershipView, SwapView {
   /** The learners that have caught up. */
@@ -26,6 +28,7 @@ export class VoteSwapper {
   #isExpected = false;
   #nextLeaders: readonly MemberId[] = [];
   #transferWaitTicks = 0;
+  #surplusTicks = 0;
 
   /** The group has one voter more on purpose. */
   get isInFlight(): boolean {
@@ -47,16 +50,16 @@ export class VoteSwapper {
     const { voters, healthy, learners, claimants } = view;
     this.#nextLeaders = [];
     this.#transferWaitTicks -= count;
-    this.#isExpected = learners.length > 0 && findSwap(view, learners) !== undefined;
+    const expected = learners.length > 0 || voters.length === 4 ? findSwap(view, learners) : undefined;
+    this.#isExpected = expected !== undefined;
+    this.#surplusTicks = expected !== undefined && expected.newcomer === undefined ? this.#surplusTicks + count : 0;
     if (this.#inFlight !== undefined) this.#inFlight.ticks += count;
     if (isOtherDue || !isCalm(view)) return undefined;
     if (this.#inFlight !== undefined) return secondStep(view, this.#inFlight.added, this.#inFlight.ticks);
     const swap = this.#isExpected && voters.every((one) => healthy.has(one)) ? findSwap(view, claimants) : undefined;
     if (swap === undefined) return undefined;
-    if (swap.displaced !== view.self) {
-      const { newcomer, displaced } = swap;
-      return { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort(), displaced };
-    }
+    if (swap.newcomer === undefined && this.#surplusTicks < SURPLUS_AFTER_TICKS) return undefined;
+    if (swap.displaced !== view.self) return firstStep(voters, swap);
     if (this.#transferWaitTicks <= 0) this.#nextLeaders = swap.nextLeaders;
     return undefined;
   }
@@ -76,6 +79,12 @@ function isCalm({ closes, leaving, dead, succession, votersNeeded }: MembershipV
   return (
     closes === undefined && votersNeeded === undefined && leaving.size + dead.size + (succession?.unfit.size ?? 0) === 0
   );
+}
+
+function firstStep(voters: readonly MemberId[], { newcomer, displaced }: Swap): MembershipChange {
+  return newcomer === undefined
+    ? { type: "remove", member: displaced, newcomer, voters: voters.filter((one) => one !== displaced), displaced }
+    : { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort(), displaced };
 }
 
 function secondStep(

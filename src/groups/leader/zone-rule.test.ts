@@ -114,11 +114,12 @@ function settle(group: Group, leader = group.voters.find(mayLead) as Member) {
   const byId = (id: MemberId): Member => group.members.find((one) => one.id === id) as Member;
   let { voters } = group;
   let manager = new VoterManager(TIMING, new Map());
-  for (let step = 0; step < 40; step++) {
+  for (let step = 0; step < 100; step++) {
     const change = manager.tick(SWAP_AFTER_TICKS, viewOf({ ...group, voters }, leader));
     const [nextLeader] = manager.swapper.nextLeaders;
     if (change === undefined && nextLeader === undefined) {
-      ok(!manager.swapper.isExpected, "the leader would never hibernate");
+      // A surplus vote is removed only after several steps. A leader that kept expecting a change would never hibernate.
+      if (manager.swapper.isExpected) continue;
       return { voters, swaps, steps: step };
     }
     if (change === undefined) {
@@ -188,6 +189,15 @@ describe("with zones", () => {
       fc.assert(property, RUNS);
     });
   }
+
+  it("members in three zones end up with no critical zone, unless all five vote", () => {
+    const property = fc.property(groupsOf(fc.record({ zone })), (group) => {
+      const { voters } = settle(group);
+      const zones = new Map(group.members.map((one) => [one.id, one.zone]));
+      if (voters.length < 5) equal(criticalZone(zones, idsOf(voters)), undefined);
+    });
+    fc.assert(property, RUNS);
+  });
 
   it("one member without a zone leaves the votes to those that joined first", () => {
     const groups = groupsOf(fc.record({ zone }), (rank) => (rank === 3 ? { zone: undefined } : {}));

@@ -46,6 +46,19 @@ scenario("the votes come to rest after a swap, and the group hibernates without 
   deepEqual(fleet.advisories, []);
 });
 
+scenario("five members that are scaled down to four still survive the loss of each zone", async (nodes) => {
+  const fleet = await rolledOut(nodes, ["a1", "b1", "c1", "a2", "b2"]);
+  await fleet.close(["b2"]);
+  await nodes.sleep(20_000);
+  equal(fleet.spread, "aabc");
+  await nodes.sleep(60_000);
+  deepEqual([fleet.spread, fleet.advisories], ["abc", []]);
+  await fleet.assertAtRest();
+  await fleet.start(["b2"]);
+  await nodes.sleep(10_000);
+  equal(fleet.spread, "aabbc");
+});
+
 scenario("no vote moves to a new zone while a voter is down", async (nodes) => {
   const fleet = await rolledOut(nodes, SEVEN.slice(0, 5));
   fleet.kill("b2");
