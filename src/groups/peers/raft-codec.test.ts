@@ -37,7 +37,7 @@ describe("Raft's messages as bytes", () => {
       }),
       { numRuns: 500 },
     );
-    equal(seen.size, 8);
+    equal(seen.size, 10);
   });
 
   it("an append keeps the bytes of 0.4.0, and has a different type if it is vouched for", () => {

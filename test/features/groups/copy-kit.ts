@@ -3,7 +3,7 @@
 import { SnapshotFetcher } from "../../../src/groups/catch-up/snapshot-fetcher.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
 import { defineMachine, type Group } from "../../../src/index.ts";
-import type { LinkOptions, Sim, SimNode } from "../../../src/sim/index.ts";
+import type { Sim, SimLinkOptions, SimNode } from "../../../src/sim/index.ts";
 import { replacing } from "../sqlite/member-kit.ts";
 
 const FILE_BYTES = 500_000;
@@ -56,7 +56,7 @@ export interface Shelf {
 }
 
 /** Three voters with this much state and a compacted log, and a node behind this link. */
-export async function startShelf(sim: Sim, bytes: number, link: LinkOptions): Promise<Shelf> {
+export async function startShelf(sim: Sim, bytes: number, link: SimLinkOptions): Promise<Shelf> {
   const tuning = { snapshotEveryEntries: SNAPSHOT_EVERY_ENTRIES, spreadLeaders: false };
   const voters = [await sim.node("ada"), await sim.node("bob"), await sim.node("cyd")];
   const options = { machine: Files, expect: 3, maxVoters: 3, tuning };
