@@ -52,7 +52,9 @@ class OutageRun {
   constructor(simulation: Simulation) {
     const random = simulation.random.fork("outage-plan");
     const base = drawJobsPlan(random);
-    const plan = { ...base, faults: base.faults.slice(0, 3), maxBytes: MAX_BYTES };
+    // An import would not fit into this small group.
+    const faults = base.faults.filter((kind) => kind !== "import").slice(0, 3);
+    const plan = { ...base, faults, maxBytes: MAX_BYTES };
     this.#faultsAtMs = random.below(OUTAGE_MS);
     this.#progress = random.chance(1, 2) ? "p".repeat(random.between(1, 3_000)) : undefined;
     this.members = new Members(newContext(simulation, plan), plan, simulation.random.fork("outage"), (home) =>
