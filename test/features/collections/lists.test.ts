@@ -100,11 +100,16 @@ scenario("members with different `maxLength` values hold the same list, even aft
     nodes.kill(names[round] as string);
     groups[round] = await join(nodes, names[round] as string, disks[round]);
   }
+  // Exports name their position, and the members still write after the last restart.
+  await nodes.sleep(5_000);
   const exports = groups.map(async (group) => {
     await nodes.within(30_000, group.when.reaches(position));
     const bytes: Uint8Array[] = [];
     for await (const piece of group.export()) bytes.push(piece);
-    return Buffer.concat(bytes).toString("hex");
+    // The header has the time of the export, and the final hash covers the header.
+    const whole = Buffer.concat(bytes);
+    ok(whole.includes("log"));
+    return whole.subarray(whole.indexOf("log"), -32).toString("hex");
   });
   const [first, ...others] = await Promise.all(exports);
   for (const bytes of others) equal(bytes, first);
