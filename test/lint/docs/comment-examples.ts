@@ -13,10 +13,11 @@ import type * as mosaik from "mosaik";
 import {
   type ClassMachine, command, defineCache, defineCell, defineClassMachine, defineList, defineLocks, defineMachine, defineMap, defineOnce,
   definePriorityQueue, defineQueue, defineService, defineSet, defineStream, defineTopic, deliverJobs, emit, MosaikError, Network,
+  type StateMachine, setTimer,
 } from "mosaik";
 import { connect } from "mosaik/client";
 import { closeServer, handler } from "mosaik/http";
-import { simulate } from "mosaik/sim";
+import { type Sim, type SimNode, simulate } from "mosaik/sim";
 import { type Database, type DatabaseDefinition, defineDatabase, openDatabase } from "mosaik/sqlite";
 import { InMemoryLogStore, logStorage } from "mosaik/stores";
 import { checkMachine, localCollections, localMachine } from "mosaik/testing";
@@ -39,6 +40,9 @@ declare const Quotes: ReturnType<typeof defineService<{ item: string }, number>>
 declare const quotes: mosaik.ServiceClient<{ item: string }, number>;
 declare const Shop: DatabaseDefinition;
 declare const db: Database;
+declare const context: mosaik.ApplyContext;
+declare const order: { id: string };
+declare const sim: Sim, ada: SimNode, bob: SimNode, branch: SimNode;
 declare function fetchPrice(item: string): Promise<number>;
 declare function sendInvoices(options: { signal: AbortSignal }): Promise<void>;
 declare function sendMail(mail: { to: string }): Promise<void>;
