@@ -144,7 +144,7 @@ export class LogServer {
     // The position is not in this log. Either this member lags, or the position was never committed. Without an answer the follower asks another member.
     if (log.termAt(after.index) !== after.term) return;
     this.#waiting.delete(connection);
-    const entries = log.read(after.index, LIMITS.appendBytesMax);
+    const entries = log.read(after.index, LIMITS.fetchBytesMax);
     this.#options.onServing(connection, after.index, entries.at(-1)?.index ?? after.index);
     connection.send({ type: "entries", incarnation, prev: after, entries, commit: log.commit });
   }

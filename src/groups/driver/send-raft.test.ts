@@ -41,9 +41,7 @@ function append(first: number, count: number, bytes: number): Envelope {
 const sizeOf = (frame: MemberFrame): number => encodeFrame(frame).payload.length;
 
 test("appends that fill a follower's window are split into several frames, in order", () => {
-  const steps = Array.from({ length: LIMITS.inflightBytesMax / LIMITS.appendBytesMax }, (_, i) =>
-    append(1 + 16 * i, 16, 65_536),
-  );
+  const steps = Array.from({ length: LIMITS.inflightBytesMax / 65_536 }, (_, i) => append(1 + 16 * i, 16, 4_096));
   const frames = framesOf(steps);
   ok(frames.length > 1 && frames.length < steps.length);
   for (const frame of frames) ok(sizeOf(frame) <= LIMITS.groupFrameBytesMax);

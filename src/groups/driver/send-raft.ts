@@ -56,11 +56,9 @@ function isHeartbeat(message: RaftMessage): boolean {
   return message.type === "append-reply" && message.conflict === undefined;
 }
 
-/** Large enough that one append always fits, and far enough below the frame limit to leave space for the overhead around the entries. */
-const FRAME_BYTES_MAX = LIMITS.appendBytesMax + LIMITS.entryDataBytesMax;
-
 /**
- * Finds the end of the next frame, which holds as many messages to one member as fit. One step may fill a follower's whole window, which needs several frames.
+ * Finds the end of the next frame, which holds messages to one member, up to the size of one append. One step may fill a follower's whole window, and on a slow
+ * link the first entries should commit before the last have arrived.
  *
  * @returns the index at which the next frame starts
  */
@@ -71,7 +69,7 @@ function endOfFrame(envelopes: readonly Envelope[], start: number): number {
   for (; end < envelopes.length && end - start < LIMITS.raftMessagesMax; end++) {
     const next = envelopes[end] as Envelope;
     bytes += sizeOf(next.message);
-    if (next.to !== to || bytes > FRAME_BYTES_MAX) break;
+    if (next.to !== to || bytes > LIMITS.appendBytesMax) break;
   }
   return end;
 }
