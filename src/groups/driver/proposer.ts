@@ -7,6 +7,7 @@ import type { SessionIndex, SessionTable } from "../log/session-table.ts";
 import type { CommandSupport } from "../log/version-agreement.ts";
 import { FRAME_COMMANDS_MAX } from "../peers/frame-codecs.ts";
 import { type AppliedBatch, type AppliedRepeats, repeatAt } from "../replica/replica.ts";
+import { BacklogLimit } from "./backlog-limit.ts";
 import { CallPack } from "./call-pack.ts";
 import { type CallDeadline, endUsOf } from "./default-timeout.ts";
 import {
@@ -103,6 +104,7 @@ export class Proposer {
   readonly #newKey: () => string;
   readonly #offline: () => NoLeaderReason;
   readonly #nowUs: () => number;
+  readonly #backlog: BacklogLimit;
   #key: string;
   #session: Index | undefined;
   #route: LeaderConnection | undefined;
@@ -144,6 +146,7 @@ export class Proposer {
     this.#offline = offline;
     this.#key = drawKey();
     this.#nowUs = nowUs;
+    this.#backlog = new BacklogLimit(nowUs);
   }
 
   get pending(): number {
@@ -152,6 +155,10 @@ export class Proposer {
   /** There is something for a leader to do. */
   get isBusy(): boolean {
     return this.pending > 0 || this.#wantsSession;
+  }
+  /** A new command, such as the renewal of a lease, would wait long behind those that are on their way to the leader. */
+  get isBacklogged(): boolean {
+    return this.#route !== undefined && this.#backlog.isReachedBy(this.#bytes);
   }
   /** The last waiting item, if it is a pack that more calls may join. */
   get openPack(): CallPack | undefined {
@@ -323,8 +330,7 @@ export class Proposer {
     if (operation === undefined) return;
     if (operation instanceof CallPack) return this.#onPackedBatch(operation, batch);
     this.#sent.delete(batch.number);
-    this.#hasProgress = true;
-    this.#bytes -= operation.bytes;
+    this.#onProgress(operation.bytes);
     if (!operation.isAbandoned) return operation.call.onApplied(batch);
     this.#outcomes.set(this.#makeReceipt(operation), batch);
     if (this.#outcomes.size > LIMITS.outcomesMax) this.#outcomes.delete(this.#outcomes.keys().next().value as string);
@@ -490,8 +496,13 @@ export class Proposer {
 
   #onPackedResult(pack: CallPack, position: number, result: unknown): void {
     this.#sent.delete(pack.number);
+    this.#onProgress(pack.onApplied(position, result));
+  }
+
+  #onProgress(appliedBytes: number): void {
     this.#hasProgress = true;
-    this.#bytes -= pack.onApplied(position, result);
+    this.#bytes -= appliedBytes;
+    this.#backlog.onApplied(appliedBytes);
   }
 
   #splitPack(pack: CallPack): void {

@@ -1,7 +1,7 @@
 // Bursts of megabytes between voters on slow links.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { defineMap } from "../../../src/index.ts";
+import { type CollectionGroup, defineLocks, defineMap, defineQueue } from "../../../src/index.ts";
 import { simulate } from "../../support/simulate.ts";
 
 type Sim = Parameters<Parameters<typeof simulate>[0]>[0];
@@ -84,6 +84,49 @@ test("a single command that takes four seconds to cross the link ends no lease, 
     const { copies } = await write(bob, 1, 1_000_000);
     checkLeaseHeld();
     ok(copies < 1.1, `${copies} copies`);
+  }, ONCE);
+});
+
+for (const writer of ["ada", "bob"] as const) {
+  test(`a burst of ${writer === "ada" ? "the leader" : "a follower"} that takes twenty seconds ends no lock`, async () => {
+    await simulate(async (sim) => {
+      const { write, ...nodes } = await voters(sim, { delayMs: 75, mbitPerSecond: 2 });
+      const acquire =
+        ({ network }: typeof nodes.ada) =>
+        (group: CollectionGroup) =>
+          group.collection(defineLocks("tills")).acquire(network.peerId);
+      const leases = await Promise.all([nodes.ada, nodes.bob, nodes.cyd].map((node) => node.run(acquire(node))));
+      const { speed } = await write(nodes[writer], 500, 10_000);
+      deepEqual(
+        leases.map(({ isHeld }) => isHeld),
+        [true, true, true],
+      );
+      ok(speed > 0.6, `${speed} of the link's speed`);
+    }, ONCE);
+  });
+}
+
+test("an observer's job that imports for sixteen seconds runs once", async () => {
+  await simulate(async (sim) => {
+    const { branch, ...head } = await sim.app(["ada", "bob", "cyd", "branch"], async (network, name) => {
+      const group = network.collections.join("shop", name === "branch" ? { leadership: "observer" } : { expect: 3 });
+      await group.when.online();
+      return group;
+    });
+    sim.link(branch, Object.values(head), { delayMs: 75, mbitPerSecond: 5 });
+    const Imports = defineQueue<number, number>("imports");
+    let starts = 0;
+    await branch.run(async (group) => {
+      const store = (_: unknown, key: number) =>
+        group.collection(Blobs).set(key, new Uint8Array(10_000), { timeoutMs: 60_000 });
+      const importAll = async (): Promise<number> => {
+        starts++;
+        return (await Promise.all(Array.from({ length: 1_000 }, store))).length;
+      };
+      group.collection(Imports).work(importAll, { leaseMs: 10_000 });
+    });
+    const stored = await head.ada.run((group) => group.collection(Imports).run(0, { timeoutMs: 60_000 }));
+    deepEqual({ stored, starts }, { stored: 1_000, starts: 1 });
   }, ONCE);
 });
 
