@@ -78,7 +78,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     const check = `import { checkMachine } from ${testing}; checkMachine(machine, { commands: ${commands} });`;
     await using reader = await Reader.open();
     await reader.follow([
-      { file: "bank.mjs", program: firstExampleOf("docs/guides/state.md", "Snapshots without a pause") + check },
+      { file: "bank.mjs", program: firstExampleOf("docs/reference/groups.md", "Snapshots without a pause") + check },
       { command: "node bank.mjs && echo passed || echo failed", printed: ["passed"] },
     ]);
   });
