@@ -1,4 +1,4 @@
-// The files of "Changing your application" run as they are written.
+// The files of "Changing your application", and the recipes that it links to, run as they are written.
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,13 +11,7 @@ import { SimDisk } from "../../../src/storage/index.ts";
 import * as testing from "../../../src/testing/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { textOf } from "./programs.ts";
-
-const PAGE = textOf("docs/guides/changing.md");
-
-function versionsOf(file: string): string[] {
-  const blocks = [...PAGE.matchAll(/^```\w+\n\/\/ (\S+)\n(.*?)^```$/gms)];
-  return blocks.filter(([, name]) => name === file).map(([, , code = ""]) => code);
-}
+import { filesOf, GUIDE, SEATS } from "./seats.ts";
 
 /** Runs a file of the guide, and returns its exports. */
 function load<T>(source: string | undefined, imports: object = {}, globals: object = {}): T {
@@ -44,14 +38,14 @@ function release(t: TestContext, sources: readonly string[]): void {
       "node:fs": Object.fromEntries(inFolder),
       "node:test": { test: (_: string, run: () => void) => tests.push(run) },
     };
-    load(versionsOf("record.ts")[0], imports, { process: { argv: ["node", "record.ts", `1.${at}.0`] } });
-    load(versionsOf("seats.test.ts")[0], imports);
+    load(filesOf(GUIDE, "record.ts")[0], imports, { process: { argv: ["node", "record.ts", `1.${at}.0`] } });
+    load(filesOf(GUIDE, "seats.test.ts")[0], imports);
     equal(tests.length, at + 1);
     for (const run of tests) run();
   }
 }
 
-const [first = "", second = "", third = "", fourth = "", firstClass = "", lastClass = ""] = versionsOf("seats.ts");
+const { first, second, third, fourth, firstClass, lastClass } = SEATS;
 
 test("each release of the guide can take over from all earlier ones", (t) => {
   release(t, [first, second, third, fourth]);
@@ -79,7 +73,7 @@ for (const [style, sources] of Object.entries({
 }
 
 test("the guide's test fails without the steps that the guide asks for", (t) => {
-  const message = /^```text\n(.*?)\n```$/ms.exec(PAGE)?.[1]?.replaceAll("\n", " ");
+  const message = /^```text\n(.*?)\n```$/ms.exec(GUIDE)?.[1]?.replaceAll("\n", " ");
   throws(() => release(t, [first, third.replace("context.version >= 2 && ", "")]), { message });
   throws(() => release(t, [third, fourth.replace("state.holders = state.taken;", "")]), /state\.holders/);
   throws(() => release(t, [firstClass, lastClass.replace(" ?? []", "")]), /cannot restore the snapshot/);
@@ -87,7 +81,8 @@ test("the guide's test fails without the steps that the guide asks for", (t) => 
 
 test("the guide's schema accepts a user without the new field", async (t) => {
   const Shape = mosaik.defineMap<string, { name: string }>("users");
-  const { Users, planOf } = load<{ Users: typeof Shape; planOf(user: unknown): string }>(versionsOf("users.ts")[0]);
+  const [source] = filesOf(textOf("docs/guides/collections.md"), "users.ts");
+  const { Users, planOf } = load<{ Users: typeof Shape; planOf(user: unknown): string }>(source);
   const shop = testing.localCollections();
   t.after(() => shop.close());
   const users = shop.collection(Users);
@@ -99,7 +94,8 @@ test("the guide's worker postpones an unknown job for an hour, and then fails it
   let nowMs = Date.UTC(2030, 0);
   const shop = testing.localCollections({ startMs: nowMs });
   t.after(() => shop.close());
-  const { send } = load<{ send(job: unknown): string }>(versionsOf("mails.ts")[0], {}, { Date: { now: () => nowMs } });
+  const source = /^```ts\n(.*?)^```$/ms.exec(textOf("docs/guides/jobs.md", "Job names"))?.[1];
+  const { send } = load<{ send(job: unknown): string }>(source, {}, { Date: { now: () => nowMs } });
   const mails = shop.collection(mosaik.defineQueue<{ name: string }, string>("mails"));
   mails.work(send);
   await mails.add({ name: "reminder" }, { attempts: 1 });

@@ -8,6 +8,7 @@ import { ROOT } from "../../support/root.ts";
 import { createProgram, diagnose } from "../house/compiler.ts";
 import { readCommentExamples } from "./comment-examples.ts";
 import { readPages } from "./pages.ts";
+import { SEATS } from "./seats.ts";
 
 it("every example compiles", () => {
   const virtual: Record<string, string> = readCommentExamples();
@@ -19,6 +20,7 @@ it("every example compiles", () => {
       virtual[`test/compat/types/${path.replaceAll("/", "-")}-${at + 1}.ts`] = `${program}export {};\n`;
     }
   }
+  for (const [release, program] of Object.entries(SEATS)) virtual[`test/compat/types/seats-${release}.ts`] = program;
   // JavaScript examples cannot declare the fields of their sessions.
   virtual["test/compat/types/session-fields.ts"] =
     'import "express-session"; declare module "express-session" { interface SessionData { user: string } }';
