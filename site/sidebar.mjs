@@ -6,7 +6,7 @@ import { listPages, read } from "./pages.mjs";
 const MANUAL = {
   Start: [
     "start/five-minutes",
-    "start/from-redis",
+    "guides/instead-of",
     "start/concepts",
     "start/guarantees",
     "start/development",
@@ -42,7 +42,7 @@ const MANUAL = {
     "guides/tickets",
     "guides/confidential-computing",
   ],
-  Migrating: ["guides/instead-of", "guides/from-rust"],
+  Migrating: ["guides/from-rust"],
   Deploying: [
     "operating/deploy",
     "operating/kubernetes",

@@ -14,7 +14,7 @@ function firstExampleOf(page: string, heading?: string): string {
 describe("programs print what their page says", { concurrency: 1 }, () => {
   for (const page of [
     "docs/start/five-minutes.md",
-    "docs/start/from-redis.md",
+    "docs/guides/instead-of.md",
     "docs/start/development.md",
     "docs/start/service.md",
     "docs/guides/access.md",
