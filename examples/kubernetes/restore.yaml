@@ -1,5 +1,5 @@
 # A temporary pod that mounts a volume of orders.yaml, to run `mosaik restore --all` or `mosaik discard --all` there.
-# The claim is needed only if the volumes are lost. See docs/operating/backup.md for the commands.
+# The claim is needed only if the volumes are lost. See docs/operating/kubernetes.md for the commands.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

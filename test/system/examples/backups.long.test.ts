@@ -168,7 +168,7 @@ it("Kubernetes: the restore script starts as many pods as MOSAIK_EXPECT", () => 
   const mocks = `mosaik() { :; }; tar() { :; }; sed() { :; }
     kubectl() { case "$*" in get*MOSAIK_EXPECT*) echo "$EXPECT";; scale*) echo "$3";; esac; }`;
   for (const EXPECT of ["1", "3"]) {
-    const printed = execFileSync("sh", ["-c", `${mocks}\n${blockOf("backup.md", "mount_volume")}`], {
+    const printed = execFileSync("sh", ["-c", `${mocks}\n${blockOf("kubernetes.md", "mount_volume")}`], {
       env: { EXPECT },
     });
     equal(String(printed), `--replicas=0\n--replicas=${EXPECT}\n`);
