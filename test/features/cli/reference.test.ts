@@ -1,25 +1,50 @@
 // The CLI reference is generated from the `--help` texts. `npm test -- --update test/features/cli/reference.test.ts` regenerates it.
-import { deepEqual } from "node:assert/strict";
+import { deepEqual, ok } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { CliCommand } from "../../../src/cli/cli-command.ts";
-import { COMMANDS } from "../../../src/cli/commands/index.ts";
+import { SECTIONS } from "../../../src/cli/commands/index.ts";
 import { optionLines, paragraphsOf, wrap } from "../../../src/cli/help.ts";
 import { usageOf } from "../../../src/cli/parse-arguments.ts";
 import { NETWORK_OPTIONS } from "../../../src/cli/settings.ts";
 import { ROOT } from "../../support/root.ts";
 
-const PAGE = join(ROOT, "docs/reference/command.md");
-/** Above this line the page is written by hand. */
-const MARK =
-  "<!-- Made from the texts of --help. To change it, change them, and run: npm test -- --update test/features/cli/reference.test.ts -->";
+/** The page in docs/reference/command/ for each heading of the help. */
+const PAGES: Readonly<Record<string, string>> = {
+  "Look at a cluster": "inspect",
+  "Read and write data": "data",
+  "Run your own command": "run",
+  "Run a node": "nodes",
+  "Back up and repair a group": "repair",
+  "Set up": "setup",
+};
+/** A guide explains these commands, so their sections link to it instead of repeating it. */
+const GUIDES: Readonly<Record<string, string>> = {
+  ui: "[Web dashboard](../../operating/status.md#web-dashboard)",
+  vote: "[Two replicas](../../operating/deploy.md#two-replicas)",
+  backup: "[Backup and restore](../../operating/backup.md)",
+  restore: "[Restore](../../operating/backup.md#restore)",
+  discard: "[Discarding a group](../../operating/backup.md#discarding-a-group)",
+  leave: "[Returning to one](../../operating/one-process.md#returning-to-one)",
+  remove: "[Removing lost voters](../../operating/quorum-loss.md#removing-lost-voters)",
+  recover: "[Quorum loss](../../operating/quorum-loss.md)",
+  secret: "[Access control](../../guides/access.md)",
+};
+/** Above this line a page is written by hand. */
+const MARK = "<!-- Generated from --help by: npm test -- --update test/features/cli/reference.test.ts -->";
 const WIDTH = 120;
-/** Options that the upper part of the page explains. */
+/** Options that docs/reference/command.md explains. */
 const COMMON = [...Object.keys(NETWORK_OPTIONS), "json", "help"].map((name) => `--${name}`);
+const COMMON_DATA_DIR = "the node's `dataDir` (default: MOSAIK_DATA_DIR)";
 
 function sectionOf(command: CliCommand): readonly string[] {
-  const options = optionLines(command).filter(([option]) => !COMMON.includes(option.split(" ")[0] ?? ""));
+  const options = optionLines(command).filter(
+    ([option, help]) => !COMMON.includes(option.split(" ")[0] ?? "") && help !== COMMON_DATA_DIR,
+  );
+  const guide = GUIDES[command.name];
+  const all = paragraphsOf(command);
+  const paragraphs = guide === undefined ? all : [`See ${guide}.`, ...all.filter((text) => /^Exit code/.test(text))];
   // `npx --no` never takes a package of this name from a registry.
   const example = command.example.replace(/\bmosaik (?=[a-z])/, "npx --no -- mosaik ");
   return [
@@ -27,7 +52,7 @@ function sectionOf(command: CliCommand): readonly string[] {
     "",
     `\`${usageOf(command)}\` ${command.summary}.`,
     "",
-    ...paragraphsOf(command).flatMap((text) => [...wrap(text, WIDTH), ""]),
+    ...paragraphs.flatMap((text) => [...wrap(text, WIDTH), ""]),
     ...(options.length === 0 ? [] : ["| Option | |", "|---|---|"]),
     ...options.map(([option, help]) => `| \`${option}\` | ${help} |`),
     ...(options.length === 0 ? [] : [""]),
@@ -38,10 +63,15 @@ function sectionOf(command: CliCommand): readonly string[] {
   ];
 }
 
-it("docs/reference/command.md says what --help says", () => {
-  const page = readFileSync(PAGE, "utf8");
-  const [written = ""] = page.split(MARK);
-  const text = `${[`${written}${MARK}`, "", ...COMMANDS.flatMap(sectionOf)].join("\n").trimEnd()}\n`;
-  if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(PAGE, text);
-  deepEqual(readFileSync(PAGE, "utf8").split("\n"), text.split("\n"));
-});
+for (const [heading, commands] of Object.entries(SECTIONS)) {
+  const page = `command/${PAGES[heading]}.md`;
+  it(`docs/reference/${page} says what --help says`, () => {
+    const path = join(ROOT, "docs/reference", page);
+    const [written = ""] = readFileSync(path, "utf8").split(MARK);
+    const text = `${[`${written}${MARK}`, "", ...commands.flatMap(sectionOf)].join("\n").trimEnd()}\n`;
+    if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(path, text);
+    deepEqual(readFileSync(path, "utf8").split("\n"), text.split("\n"));
+    const row = `(${page}) | ${commands.map(({ name }) => `\`${name}\``).join(", ")} |`;
+    ok(readFileSync(join(ROOT, "docs/reference/command.md"), "utf8").includes(row), `command.md lacks ${row}`);
+  });
+}
