@@ -21,7 +21,7 @@ export function read(path) {
 
 /** @param apiIndex - the Markdown to append to the API reference */
 export function copyPages(apiIndex) {
-  write("index.md", readFileSync(join(SITE, "index.md")));
+  write("index.md", homePage());
   const paths = new Set(["README.md", ...listPages()]);
   for (const path of paths) {
     if (IMAGE.test(path)) {
@@ -38,6 +38,12 @@ export function copyPages(apiIndex) {
     });
     write(pageOf(path), path === "docs/reference/api.md" ? `${text}\n${apiIndex}` : text);
   }
+}
+
+/** Takes the example from the README, where a test runs it. */
+function homePage() {
+  const [counter] = /^```ts\n.*?^```$/ms.exec(read("README.md"));
+  return read("site/index.md").replace("<!-- The README's counter -->", () => counter);
 }
 
 function pageOf(path) {

@@ -79,6 +79,8 @@ const MANUAL = {
     "reference/command/setup",
   ],
 };
+/** The sections after these start collapsed. */
+const EXPANDED_SECTIONS = 2;
 const INTERNALS = "docs/internals";
 const INTERNALS_INDEX = `${INTERNALS}/README.md`;
 
@@ -92,8 +94,8 @@ export function manualSidebar() {
   }
   return [
     { text: "Overview and installation", link: "/README" },
-    ...sections.map(([text, paths]) => ({ text, items: paths.map(itemOf) })),
-    { text: "Project", items: ["CHANGELOG.md", "SECURITY.md", "CONTRIBUTING.md"].map(itemOf) },
+    ...sections.map(([text, paths], at) => ({ text, collapsed: at >= EXPANDED_SECTIONS, items: paths.map(itemOf) })),
+    { text: "Project", collapsed: true, items: ["CHANGELOG.md", "SECURITY.md", "CONTRIBUTING.md"].map(itemOf) },
   ];
 }
 
@@ -107,7 +109,11 @@ export function internalsSidebar() {
     ...linked.filter((path) => pages.includes(path)),
     ...pages,
   ]);
-  return [{ text: "For contributors", items: [...ordered].map(itemOf) }];
+  const isDecision = (path) => path.startsWith(`${INTERNALS}/decisions/`);
+  return [
+    { text: "For contributors", items: [...ordered].filter((path) => !isDecision(path)).map(itemOf) },
+    { text: "Decisions", collapsed: true, items: [...ordered].filter(isDecision).map(itemOf) },
+  ];
 }
 
 function isInternal(path) {
