@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { PAGES, ROOT, SITE } from "./paths.mjs";
+import { PAGES, ROOT } from "./paths.mjs";
 
 const LANGUAGES = { ".ts": "ts", ".mjs": "js", ".cjs": "js", ".yaml": "yaml", ".yml": "yaml", ".service": "ini" };
 const IMAGE = /\.(png|jpg|svg)$/;
@@ -28,8 +28,9 @@ export function copyPages(apiIndex) {
       write(path, readFileSync(join(ROOT, path)));
       continue;
     }
-    const text = markdownOf(path).replace(BLOCK_OR_LINK, (block, link) => {
-      if (link === undefined) return block;
+    const markdown = path === "docs/reference/options.md" ? withLinksToApi(read(path)) : markdownOf(path);
+    const text = markdown.replace(BLOCK_OR_LINK, (block, link) => {
+      if (link === undefined || link.startsWith("/api/")) return block;
       const target = posix.join(posix.dirname(path), link).replace(/\/$/, "");
       // A dead link fails the build later, but must not stop the server while you write.
       if (!existsSync(join(ROOT, target))) return link;
@@ -44,6 +45,17 @@ export function copyPages(apiIndex) {
 function homePage() {
   const [counter] = /^```ts\n.*?^```$/ms.exec(read("README.md"));
   return read("site/index.md").replace("<!-- The README's counter -->", () => counter);
+}
+
+/** In the repository, a type on the page of options links to its source. Its API page has the same comments. */
+function withLinksToApi(markdown) {
+  const files = readdirSync(join(PAGES, "api"), { recursive: true }).map((file) => file.replaceAll("\\", "/"));
+  return markdown.replace(/(?<=^- \[`(\w+)(?:\.(\w+))?`\]\()[^)]+/gm, (_, name, method) => {
+    // An exported type has a shorter path than one of the same name that is not.
+    const [file] = files.filter((one) => one.endsWith(`/${name}.md`)).sort((a, b) => a.length - b.length);
+    if (file === undefined) throw new Error(`docs/reference/options.md lists ${name}, which has no API page`);
+    return `/api/${file}${method === undefined ? "" : `#${method.toLowerCase()}`}`;
+  });
 }
 
 function pageOf(path) {

@@ -1,7 +1,8 @@
 import { deepEqual, ok } from "node:assert/strict";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { test } from "node:test";
 import ts from "typescript";
+import { listOptions } from "../../scripts/reference.mjs";
 import { entryPoints } from "../api.mjs";
 import { BASE, ROOT } from "../paths.mjs";
 import { site } from "./built-site.mjs";
@@ -13,10 +14,15 @@ const FOLDERS = [
   ["variables", ts.SymbolFlags.Variable],
 ];
 
+function createProgram(paths) {
+  const { options } = ts.getParsedCommandLineOfConfigFile(join(ROOT, "tsconfig.build.json"), {}, ts.sys);
+  const files = paths.map((path) => resolve(ROOT, path));
+  return ts.createProgram(files, options);
+}
+
 /** Asks the compiler, not TypeDoc, for the members of every exported type and object. */
 function* exportedTypes() {
-  const { options } = ts.getParsedCommandLineOfConfigFile(join(ROOT, "tsconfig.build.json"), {}, ts.sys);
-  const program = ts.createProgram([...entryPoints().values()], options);
+  const program = createProgram([...entryPoints().values()]);
   const checker = program.getTypeChecker();
   const membersOf = (type) => {
     if (type.isUnion()) return type.types.flatMap(membersOf);
@@ -121,4 +127,19 @@ test("the API pages have parameters, the comments of options, and whole sentence
       `${page} lacks "${text}"`,
     );
   }
+});
+
+test("each link on the page of options leads to the whole comments of its options", () => {
+  const index = `${BASE}docs/reference/options.html`;
+  const links = contentOf(index).matchAll(/href="([^"#]+)[^>]*><code>([\w.]+)</g);
+  const pages = new Map([...links].map(([, link, owner]) => [owner, new URL(link, `file://${index}`).pathname]));
+  const lettersOf = (text) => text.toLowerCase().replace(/[^a-z\d]/g, "");
+  const missing = listOptions(createProgram).filter(({ owner, comment, isShared }) => {
+    const text = contentOf(pages.get(owner)).replace(/<[^>]*>|&#?\w+;/g, "");
+    return !isShared && !lettersOf(text).includes(lettersOf(comment));
+  });
+  deepEqual(
+    missing.map(({ owner, name }) => `${owner}: ${name}`),
+    [],
+  );
 });

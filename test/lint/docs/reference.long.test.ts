@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
-import { referencePages } from "../../../scripts/reference.mjs";
+import { listOptions, referencePages } from "../../../scripts/reference.mjs";
 import { ROOT } from "../../support/root.ts";
 import { createProgram } from "../house/compiler.ts";
 
@@ -19,12 +19,10 @@ describe("docs/reference", () => {
   }
 
   it("has a comment for each option and each error", () => {
-    const without = [...pages].flatMap(([path, text]) => {
-      const fields = path.endsWith("options.md") ? (text.match(/^- \*\*`\w+`\*\* `[^`]*`$/gm) ?? []) : [];
-      const errors = path.endsWith("errors.md") ? (text.match(/^## .*\n\n- /gm) ?? []) : [];
-      return [...fields, ...errors];
-    });
-    deepEqual(without, []);
+    const options: readonly { comment: string | undefined }[] = listOptions(createProgram);
+    ok(options.length > 150);
+    const errors = pages.get("docs/reference/errors.md")?.match(/^## .*\n\n- /gm) ?? [];
+    deepEqual([...options.filter(({ comment }) => comment === undefined), ...errors], []);
   });
 
   it("has the options that people use most", () => {
@@ -33,6 +31,7 @@ describe("docs/reference", () => {
       ...["ttlMs", "maxBytes", "concurrency", "attempts", "leadership", "state", "commands"],
       ...["permits", "maxLength", "capacity", "synced", "since"],
     ];
-    for (const name of names) ok(text.includes(`- **\`${name}\`**`), name);
+    const lists = text.match(/^- \[.*(\n {2}.*)*/gm)?.join("\n") ?? "";
+    for (const name of names) ok(lists.includes(`\`${name}\``), name);
   });
 });
