@@ -25,6 +25,7 @@ interface JoinOptions {
   readonly isBeacon?: boolean;
   readonly dataDir?: string | undefined;
   readonly relay?: boolean | undefined;
+  readonly punch?: boolean | undefined;
 }
 
 /**
@@ -34,7 +35,7 @@ interface JoinOptions {
  */
 export async function asPeer<R>(
   { settings, signals, output }: Pick<CliCall, "settings" | "signals" | "output">,
-  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, relay }: JoinOptions,
+  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, relay, punch }: JoinOptions,
   work: (network: Network, admitsAnyone: boolean) => Promise<R>,
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.requireBootstrap() : settings.bootstrap;
@@ -58,6 +59,7 @@ export async function asPeer<R>(
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
     relay,
+    punch,
     zone,
     formation: settings.parseFormation(),
     // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.

@@ -14,6 +14,7 @@ import {
 export type PeerLink = Pick<
   Link,
   | "remoteId"
+  | "remoteAddress"
   | "relay"
   | "isOpen"
   | "isSilent"
@@ -57,6 +58,7 @@ class LocalEnd implements PeerLink {
   other!: LocalEnd;
   readonly remoteId: PeerId;
   readonly isMidFrame = false;
+  readonly remoteAddress = "this node";
   readonly isSilent = false;
   readonly #scope: Scope;
   readonly #onBug: (cause: unknown) => void;

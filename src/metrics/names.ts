@@ -42,6 +42,11 @@ export const METRICS = {
   relayCircuits: gauge("relay_circuits", "", "Connections that this relay carries. Only relays report it."),
   relayOpened: counter("relay_opened_total", "", "Connections that this relay has agreed to carry."),
   relayRejected: counter("relay_rejected_total", "", "Connections that this relay rejected because of a limit."),
+  holePunches: counter(
+    "hole_punches_total",
+    "result",
+    "Attempts at a direct connection through NAT: `connected`, `failed`, or `denied` by the relay.",
+  ),
   clockOffset: gauge(
     "clock_offset_seconds",
     "",

@@ -46,6 +46,7 @@ describe("a wrong option is answered with the right one", () => {
     ["attributes", { attributes: { port: 80 } }, /got 80 for `port`/],
     ["attributes", { attributes: "a=b" }, /an object of strings, got a string/],
     ["tags", { tags: { eu: true } }, /array of strings, got an array that contains an object/],
+    ["punch", { punch: true }, /needs `relay: true`/],
     ["logger", { logger: {} }, /like `console` or pino; pass `false` to disable logging/],
     ["logger", { logger: "debug" }, /`debug`, `info`, `warn`, `error`/],
   ];

@@ -222,7 +222,7 @@ test("a relay limits its links and circuits", () => {
   throws(() => server.openCircuit(links[3_000], peer(3_001)), /its limit of 2048 circuits$/);
 });
 
-test("the frames of 0.3.0 keep their bytes, and unknown kinds and further fields are skipped", () => {
+test("the frames of 0.3.0 and 0.10.0 keep their bytes, and unknown kinds and further fields are skipped", () => {
   const [peer, token] = ["ab".repeat(32) as PeerId, Uint8Array.of(1, 2)];
   const frames: readonly (readonly [RelayMessage, number, string])[] = [
     [{ type: "request", number: 5, target: peer, isEssential: true }, 16, `05${peer}01`],
@@ -230,11 +230,14 @@ test("the frames of 0.3.0 keep their bytes, and unknown kinds and further fields
     [{ type: "deny", number: 5, reason: "no", isFull: true }, 18, "05026e6f01"],
     [{ type: "incoming", from: peer, token }, 19, `${peer}020102`],
     [{ type: "release" }, 20, ""],
+    [{ type: "punch", number: 5, target: peer }, 21, `05${peer}`],
+    [{ type: "incomingPunch", from: peer, token }, 22, `${peer}020102`],
+    [{ type: "doubt", peer }, 23, peer],
   ];
   const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, "hex"));
   for (const [message, kind, hex] of frames) {
     deepEqual(encodeMessage(message), [kind, bytes(hex)]);
     for (const more of ["", "ff"]) deepEqual(decodeMessage(kind, bytes(hex + more)), message);
   }
-  equal(decodeMessage(21, token), undefined);
+  equal(decodeMessage(24, token), undefined);
 });

@@ -2,14 +2,16 @@ import { type ProblemReporter, Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Address, Circuit, CircuitSource, ConnectedRelay } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
-import { FRAME_BYTES_MAX, RELAY_PROTOCOL } from "./messages.ts";
+import { FRAME_BYTES_MAX, PUNCH_FEATURE, RELAY_PROTOCOL } from "./messages.ts";
 import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
 import { RelayServer, TOO_MANY_LINKS } from "./relay-server.ts";
 import { reportSharedAddress } from "./shared-address.ts";
 
 const ADDRESS_CHECK_MS = 5_000;
 
-export interface CircuitProviderOptions extends Omit<RelayClientOptions, "scope"> {
+export interface CircuitProviderOptions extends Omit<RelayClientOptions, "scope" | "punchEvents"> {
+  /** This relay helps its nodes to punch holes. */
+  readonly punches?: boolean;
   readonly problems: ProblemReporter;
   /** Called with an error that indicates a bug in mosaik. */
   readonly onBug: (cause: unknown) => void;
@@ -30,7 +32,7 @@ export class CircuitProvider implements CircuitSource {
     this.server = server;
     this.#directory = directory;
     this.#scope = new Scope(env, options.onBug);
-    this.#client = new RelayClient({ ...options, scope: this.#scope });
+    this.#client = new RelayClient({ ...options, scope: this.#scope, punchEvents: endpoint.allowPunching() });
     if (server !== undefined)
       this.#scope.every(ADDRESS_CHECK_MS, () => reportSharedAddress(directory, transport, options.problems));
     endpoint.useCircuits(this);
@@ -38,7 +40,7 @@ export class CircuitProvider implements CircuitSource {
       frameBytesMax: FRAME_BYTES_MAX,
       versionMin: 1,
       versionMax: 1,
-      features: 0,
+      features: server === undefined || options.punches === true ? PUNCH_FEATURE : 0,
       accept: (_, { remoteId }) => {
         if (server === undefined) return { refuse: CLOSE.invalidAlpn, reason: "this node is not a relay" };
         if (!server.hasRoomFor(remoteId)) return { refuse: CLOSE.overloaded, reason: TOO_MANY_LINKS };

@@ -1,7 +1,15 @@
 import { type DirectoryChange, describePeer, type PeerDirectory } from "../discovery/index.ts";
 import { backoffMs, type Env, type Logger, MosaikError, orAborted, type Scope, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { type Circuit, DialError, type Endpoint, LinkRefused, RelayFull, type Transport } from "../transport/index.ts";
+import {
+  type Circuit,
+  DialError,
+  type Endpoint,
+  LinkRefused,
+  type PunchEvents,
+  RelayFull,
+  type Transport,
+} from "../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
 import { RELAY_PROTOCOL } from "./messages.ts";
 import { RelayLink } from "./relay-link.ts";
@@ -29,6 +37,7 @@ export interface RelayClientOptions {
   readonly endpoint: Endpoint;
   readonly transport: Transport;
   readonly directory: PeerDirectory;
+  readonly punchEvents: PunchEvents;
 }
 
 /** A relay in the catalog. */
@@ -154,10 +163,10 @@ export class RelayClient {
   }
 
   #adoptLink(candidate: Candidate, link: Link): RelayLink {
-    const { env, transport, directory } = this.#options;
+    const { env, directory, punchEvents } = this.#options;
     const upUs = env.clock.monotonicUs();
     candidate.dialing = undefined;
-    candidate.link = new RelayLink(link, transport, (close) => {
+    candidate.link = new RelayLink(link, this.#options, (close) => {
       candidate.link = undefined;
       this.#announceRelaysSoon();
       if (directory.get(candidate.id)?.isRelay !== true) this.#removeCandidate(candidate);
@@ -169,6 +178,7 @@ export class RelayClient {
     // The relay has left the catalog during the dial.
     if (!this.#candidates.includes(candidate)) link.destroy();
     this.#announceRelaysSoon();
+    punchEvents.onRelayLink(candidate.link, candidate.failures > 0);
     return candidate.link;
   }
 

@@ -2,7 +2,7 @@ import { LIMITS } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { DialError, RelayFull, type Splice, type Transport } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
-import { decodeMessage, send } from "./messages.ts";
+import { allowsPunching, decodeMessage, send } from "./messages.ts";
 
 export const TOO_MANY_LINKS: string = `the relay has reached its limit of ${LIMITS.relayLinksMax} nodes`;
 
@@ -74,18 +74,20 @@ export class RelayServer {
    *
    * @param from - the dialer's link, of any protocol, whose peer must be admitted. The circuit ends with it. Undefined if this node is the dialer
    * @param isEssential - whether the circuit may use the reserved places
+   * @param isPunch - see `Circuit`
    * @throws DialError if the target has no link to this relay; RelayFull if a limit is reached
    */
-  openCircuit(from: Link | undefined, to: PeerId, isEssential = true): Uint8Array {
+  openCircuit(from: Link | undefined, to: PeerId, isEssential = true, isPunch = false): Uint8Array {
     const target = this.#links.get(to);
     if (target?.isOpen !== true || target.isSilent || from?.isOpen === false || from?.remoteId === to)
       throw new DialError("unreachable", "the peer is not connected to the relay");
+    if (isPunch && !allowsPunching(target)) throw new DialError("unreachable", "the peer cannot punch holes");
     const links = from === undefined ? [target] : [from, target];
     this.#requireCapacity(links, isEssential);
-    const circuit = { splice: this.#transport.splice(), links, isEssential };
+    const circuit = { splice: this.#transport.splice(isPunch), links, isEssential };
     this.#addCircuit(circuit);
     const [dialerToken, token] = circuit.splice.tokens;
-    send(target, { type: "incoming", from: from?.remoteId ?? this.#selfId, token });
+    send(target, { type: isPunch ? "incomingPunch" : "incoming", from: from?.remoteId ?? this.#selfId, token });
     return dialerToken;
   }
 
@@ -134,10 +136,24 @@ export class RelayServer {
   #onFrame(link: Link, kind: number, payload: Uint8Array): void {
     const message = decodeMessage(kind, payload);
     if (message?.type === "release" && !this.carries(link)) void link.close(CLOSE.success, "no longer needed");
-    if (message?.type !== "request") return;
-    const { number, target, isEssential } = message;
+    if (message?.type === "request")
+      this.#answer(link, message.number, () => this.openCircuit(link, message.target, message.isEssential));
+    if (!allowsPunching(link)) return;
+    if (message?.type === "punch")
+      this.#answer(link, message.number, () => this.openCircuit(link, message.target, false, true));
+    if (message?.type === "doubt") this.#forwardDoubt(link.remoteId, this.#links.get(message.peer));
+  }
+
+  /** Drops it if the target is not reading, so that one node cannot fill another's link. */
+  #forwardDoubt(from: PeerId, target: Link | undefined): void {
+    if (target !== undefined && allowsPunching(target) && target.queuedBytes < LIMITS.streamHighWaterBytes)
+      send(target, { type: "doubt", peer: from });
+  }
+
+  /** @param open - returns the dialer's token */
+  #answer(link: Link, number: number, open: () => Uint8Array): void {
     try {
-      send(link, { type: "grant", number, token: this.openCircuit(link, target, isEssential) });
+      send(link, { type: "grant", number, token: open() });
     } catch (cause) {
       if (!(cause instanceof DialError)) throw cause;
       send(link, { type: "deny", number, reason: cause.message, isFull: cause instanceof RelayFull });

@@ -2,6 +2,7 @@ import type { AdmissionRule, Peer } from "../discovery/index.ts";
 import { atEndOfTurn, CallMap, LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { type Dial, DialingSide, type PeerLink } from "../matching/index.ts";
+import { isPunched } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
@@ -199,8 +200,8 @@ export class ServerLinks {
   /** Returns whether to keep the link of an unresponsive server, which may be merely blocked. */
   #onUnresponsive(server: ServerLink): boolean {
     if (!isAwaited(server)) return false;
-    // No probe shows soon whether a circuit is dead, so the server is dialed again meanwhile.
-    if (server.link.relay !== undefined) this.#beginDraining(server, CLOSE.keepAliveTimeout);
+    // No probe shows soon whether a circuit or a punched connection is dead, so the server is dialed again meanwhile.
+    if (server.link.relay !== undefined || isPunched(server.link)) this.#beginDraining(server, CLOSE.keepAliveTimeout);
     else if (this.ready.includes(server)) this.#removeFromReady(server);
     this.#options.onSilent(server);
     return true;

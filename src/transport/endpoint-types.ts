@@ -48,6 +48,25 @@ export interface ConnectedRelay {
   readonly link: Link;
   /** Makes the relay send a few bytes on the link. */
   probe(): void;
+  /** Undefined unless the relay helps its nodes to punch holes. */
+  readonly punching?: RelayPunching | undefined;
+}
+
+export interface RelayPunching {
+  /** Asks to be introduced to a peer. @throws DialError; the reason of `signal`, which has a deadline */
+  readonly request: (peer: PeerId, signal: AbortSignal) => Promise<Circuit>;
+  /** Reports to a peer that this node may have a new address. */
+  readonly doubt: (peer: PeerId) => void;
+}
+
+/** What the links to relays report for hole punching. */
+export interface PunchEvents {
+  /** A peer has asked a relay for an introduction. That counts only if it has a relayed link with this node. */
+  onPunch(peer: PeerId, circuit: Circuit): void;
+  /** A peer may have a new address. */
+  onDoubt(peer: PeerId): void;
+  /** @param isReconnect - the previous link or dial failed, so this node may have a new address */
+  onRelayLink(relay: ConnectedRelay, isReconnect: boolean): void;
 }
 
 /** Supplies circuits, for peers that a dial does not reach at their addresses. */
@@ -108,6 +127,8 @@ export interface Endpoint {
   guard(gate: Gate): void;
   /** Lets each dial with an id fall back on relays. Default: dials are only direct. */
   useCircuits(source: CircuitSource): void;
+  /** Accepts punched connections. Must be called before `listen`. */
+  allowPunching(): PunchEvents;
   /** Whether the peer has proved its id at an address that this node dialed, and has not needed a relay since. */
   hasReachedDirectly(peer: PeerId): boolean;
   /** Whether this node has a relayed link, or had one a moment ago. */

@@ -4,7 +4,14 @@ import { CLOSE, type Link, type LinkClose, type LinkOptions } from "../wire/inde
 import { ConfigMismatchReporter } from "./config-mismatch-reporter.ts";
 import { provesIdAt } from "./dial-back.ts";
 import { DialLimiter } from "./dial-limiter.ts";
-import { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+import {
+  type CircuitSource,
+  type Endpoint,
+  type Gate,
+  LinkRefused,
+  type ProtocolHandler,
+  type PunchEvents,
+} from "./endpoint-types.ts";
 import { endpointClosed, type HandshakeContext } from "./handshake-context.ts";
 import { LinkAcceptor } from "./link-acceptor.ts";
 import { type DialOptions, LinkInitiator } from "./link-initiator.ts";
@@ -12,6 +19,8 @@ import { carrierHandlerOf, LinkMultiplexer } from "./link-multiplexer.ts";
 import { LinkSecrets } from "./link-secrets.ts";
 import { type EndpointCounters, OpenLinks, type Traffic } from "./open-links.ts";
 import { PeerDialer } from "./peer-dialer.ts";
+import { HolePuncher, type PunchResult } from "./punching/hole-puncher.ts";
+import { MovableConnection } from "./punching/movable-connection.ts";
 import { Routes } from "./routes.ts";
 import { SilentRelays } from "./silent-relays.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
@@ -45,6 +54,8 @@ export interface CountingEndpoint extends Endpoint {
   readonly counters: Readonly<EndpointCounters>;
   /** Bytes of all links, open and closed. */
   readonly traffic: Traffic;
+  /** The attempts at hole punching that this node has started. */
+  readonly punches: ReadonlyMap<PunchResult, number>;
   /** Records that other nodes have seen the peer alive. Only live peers are reported as `unreachable`. */
   onAlive(id: PeerId): void;
   /** The addresses on which the transport listens, whatever is advertised. */
@@ -84,6 +95,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #acceptor: LinkAcceptor;
   readonly #dialer: PeerDialer;
   readonly #multiplexer: LinkMultiplexer;
+  readonly #puncher: HolePuncher;
   readonly #secrets: LinkSecrets;
   readonly #refusals: ConfigMismatchReporter;
   readonly #unreached: UnreachablePeers;
@@ -134,11 +146,14 @@ class LinkEndpoint implements CountingEndpoint {
     const initiator = new LinkInitiator({ ...context, secrets: this.#secrets });
     const dialling = { ...shared, initiator, limiter: this.#limiter, routes: this.#routes };
     this.#dialer = new PeerDialer(dialling);
+    const onStream = (stream: Connection): void => this.#acceptor.onMultiplexedStream(stream);
+    this.#puncher = new HolePuncher({ ...dialling, onStream });
     this.#multiplexer = new LinkMultiplexer({
       ...dialling,
       dialer: this.#dialer,
       links: this.links,
-      onStream: (stream) => this.#acceptor.onMultiplexedStream(stream),
+      punched: this.#puncher.carriers,
+      onStream,
     });
   }
 
@@ -156,6 +171,10 @@ class LinkEndpoint implements CountingEndpoint {
 
   get traffic(): Traffic {
     return this.#links.traffic;
+  }
+
+  get punches(): ReadonlyMap<PunchResult, number> {
+    return this.#puncher.results;
   }
 
   get secrets(): readonly Secret[] {
@@ -187,6 +206,13 @@ class LinkEndpoint implements CountingEndpoint {
     this.#routes.source = source;
   }
 
+  allowPunching(): PunchEvents {
+    const puncher = this.#puncher;
+    const onLink = (link: Link): void => puncher.addCarrier(link);
+    this.handle(puncher.carriers.kind.protocol, { ...carrierHandlerOf(puncher.carriers), onLink });
+    return puncher;
+  }
+
   hasReachedDirectly(peer: PeerId): boolean {
     return this.#routes.hasReached(peer);
   }
@@ -211,7 +237,10 @@ class LinkEndpoint implements CountingEndpoint {
     this.#isListening = true;
     const protocols = [...this.#handlers.keys()];
     const { transport, logger } = this.#options;
-    await transport.listen(protocols, (connection) => void this.#acceptor.onConnection(connection));
+    await transport.listen(
+      protocols,
+      (connection) => void this.#acceptor.onConnection(MovableConnection.ifRelayed(connection)),
+    );
     if (!transport.isGuessingAddresses || this.#advertised !== undefined) return;
     const text =
       "cannot list the host's network interfaces, so this node advertises only the addresses that its connections use";
@@ -285,6 +314,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#secrets.close();
     this.#routes.close();
     this.#silentRelays.close();
+    this.#puncher.close();
     await Promise.all(this.#links.peers.map((peer) => this.#links.closeForShutdown(peer)));
     this.#silentHosts.close();
     await this.#options.transport.close();
@@ -343,6 +373,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#links.add(link, connection);
     this.#secrets.add(link, connection);
     this.#routes.onLink(link);
+    this.#puncher.onLink(link, connection);
     if (this.#routes.source?.hasRelays === true) this.#silentRelays.watch();
     this.#refusals.onLinked(link.remoteId);
     this.#unreached.onLinked(link.remoteId);

@@ -8,6 +8,7 @@
  *
  * An `Endpoint` turns connections into links. It proves the network's secret, rejects unauthenticated peers with a
  * close code, and passes each link to its protocol's handler. All links of a network go through its one endpoint.
+ * `punching/` moves relayed links onto a direct connection through both NATs.
  */
 export {
   formatAddress,
@@ -32,12 +33,14 @@ export {
   type Gate,
   LinkRefused,
   type ProtocolHandler,
+  type PunchEvents,
+  type RelayPunching,
 } from "./endpoint-types.ts";
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions, SharedLink } from "./memory/network-conditions.ts";
 export { SERVICE_CARRIER } from "./multiplexer/carrier-kinds.ts";
-export { TOKEN_BYTES } from "./relay-splices.ts";
+export { isPunched, TOKEN_BYTES } from "./relay-splices.ts";
 export { tlsTransport } from "./tls/transport.ts";
 export {
   type Address,

@@ -20,6 +20,7 @@ interface LinkMultiplexerOptions {
   readonly dialer: Pick<PeerDialer, "dialDirectOrRelayed">;
   readonly routes: Pick<Routes, "hasReached">;
   readonly links: ReadonlySet<Link>;
+  readonly punched: Pick<Carriers, "find">;
   /** Accepts a stream that a peer has opened on a carrier. */
   readonly onStream: (stream: Connection) => void;
 }
@@ -59,6 +60,13 @@ export class LinkMultiplexer {
   /** Opens a link over a dedicated connection, or over a carrier. */
   async dialLink(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;
+    const punched = id === undefined || options.isDirect === true ? undefined : this.#options.punched.find(id);
+    try {
+      if (punched !== undefined) return await this.#dialMultiplexed(punched, protocol, options);
+    } catch (cause) {
+      // Callers draw conclusions from a failed dial, but a broken punched connection says nothing about the peer.
+      if (!(cause instanceof DialError) || options.signal.aborted) throw cause;
+    }
     const carriers = options.isCarried === true ? this.#carriers.get(protocol) : undefined;
     if (id === undefined || carriers === undefined) return this.#dialDedicated(peer, protocol, options);
     // Links without `onDirect` stay relayed, but new ones need not join them.

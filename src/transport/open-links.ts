@@ -2,7 +2,8 @@ import { type Env, LIMITS } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
 import { CarriedStream } from "./multiplexer/carried-stream.ts";
-import { isCarrier } from "./multiplexer/carrier-kinds.ts";
+import { carrierRankOf } from "./multiplexer/carrier-kinds.ts";
+import { MovableConnection } from "./punching/movable-connection.ts";
 import type { Connection } from "./types.ts";
 
 /** Time that a peer gets to read the close reason when it is disconnected. */
@@ -36,8 +37,8 @@ export class OpenLinks {
   readonly counters: EndpointCounters = { linksOpened: 0, linksClosed: 0, refused: new Map(), closed: new Map() };
   readonly #links = new Set<Link>();
   readonly #linksByPeer = new Map<PeerId, Set<Link>>();
-  /** Links with a dedicated connection. Traffic of the other links is counted on their carriers. */
-  readonly #ownConnections = new Set<Link>();
+  /** The traffic of links with a dedicated connection. That of the other links is counted on their carriers. */
+  readonly #ownConnections = new Map<Link, Traffic>();
   #closedTraffic: Traffic = { sentBytes: 0, receivedBytes: 0 };
   readonly #clock: Env["clock"];
 
@@ -54,7 +55,7 @@ export class OpenLinks {
   }
 
   get traffic(): Traffic {
-    return [...this.#ownConnections].reduce(withTrafficOf, this.#closedTraffic);
+    return [...this.#ownConnections.values()].reduce(withTrafficOf, this.#closedTraffic);
   }
 
   isLinked(peer: PeerId): boolean {
@@ -70,7 +71,8 @@ export class OpenLinks {
     this.#links.add(link);
     const ofPeer = this.#linksByPeer.get(link.remoteId) ?? new Set();
     this.#linksByPeer.set(link.remoteId, ofPeer.add(link));
-    if (!(connection instanceof CarriedStream)) this.#ownConnections.add(link);
+    if (!(connection instanceof CarriedStream))
+      this.#ownConnections.set(link, connection instanceof MovableConnection ? connection.relayed : link);
   }
 
   /** Removes a link that has closed with `code`. */
@@ -79,7 +81,9 @@ export class OpenLinks {
     const ofPeer = this.#linksByPeer.get(link.remoteId);
     ofPeer?.delete(link);
     if (ofPeer?.size === 0) this.#linksByPeer.delete(link.remoteId);
-    if (this.#ownConnections.delete(link)) this.#closedTraffic = withTrafficOf(this.#closedTraffic, link);
+    const traffic = this.#ownConnections.get(link);
+    if (traffic !== undefined) this.#closedTraffic = withTrafficOf(this.#closedTraffic, traffic);
+    this.#ownConnections.delete(link);
     this.counters.linksClosed++;
     countCode(this.counters.closed, code);
   }
@@ -89,9 +93,8 @@ export class OpenLinks {
   }
 
   cut(peer: PeerId, closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void {
-    const rank = (link: Link): number => Number(isCarrier(link));
     // Carriers close last, because the close frames of the other links travel over them.
-    for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => rank(a) - rank(b))) {
+    for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => carrierRankOf(a) - carrierRankOf(b))) {
       const { code, reason } = closeOf(link);
       void link.close(code, reason, CUT_TIMEOUT_MS);
     }
@@ -100,8 +103,8 @@ export class OpenLinks {
   async closeForShutdown(peer: PeerId): Promise<void> {
     const deadlineUs = this.#clock.monotonicUs() + LIMITS.closeTimeoutMs * 1000;
     // Carriers close last, because the close frames of the other links travel over them.
-    for (const areCarriers of [false, true]) {
-      const links = [...this.#links].filter((link) => link.remoteId === peer && isCarrier(link) === areCarriers);
+    for (const rank of [0, 1, 2]) {
+      const links = [...this.#links].filter((link) => link.remoteId === peer && carrierRankOf(link) === rank);
       const leftMs = Math.max(1, (deadlineUs - this.#clock.monotonicUs()) / 1000);
       await Promise.all(links.map((link) => link.close(CLOSE.gracefulShutdown, "the node is shutting down", leftMs)));
     }
@@ -113,7 +116,7 @@ function countCode(counts: Map<number, number>, code: number): void {
   counts.set(key, (counts.get(key) ?? 0) + 1);
 }
 
-function withTrafficOf(before: Traffic, link: Link): Traffic {
+function withTrafficOf(before: Traffic, link: Traffic): Traffic {
   return {
     sentBytes: before.sentBytes + link.sentBytes,
     receivedBytes: before.receivedBytes + link.receivedBytes,

@@ -6,6 +6,7 @@ import { withDeadline } from "./dial-helpers.ts";
 import type { DialLimiter } from "./dial-limiter.ts";
 import { LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import type { AttemptOptions, LinkInitiator } from "./link-initiator.ts";
+import { MovableConnection } from "./punching/movable-connection.ts";
 import { withProgress } from "./route-race.ts";
 import { type Routes, setNewest, type Ways } from "./routes.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
@@ -61,7 +62,7 @@ export class PeerDialer {
       withProgress(onProgress, [options.onAnswer], async (onAnswer) => {
         this.#options.initiator.throwIfRecentlyRejected(id);
         return this.#options.initiator.dialWithEachSecret(protocol, { ...options, signal, onAnswer }, async (either) =>
-          this.#options.transport.dialCircuit(id, await circuit(), protocol, either),
+          MovableConnection.ifRelayed(await this.#options.transport.dialCircuit(id, await circuit(), protocol, either)),
         );
       });
     const isEssential = this.#options.handlers.get(protocol)?.isEssential === true;

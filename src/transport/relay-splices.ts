@@ -8,6 +8,8 @@ export const TOKEN_BYTES = 24;
 /** The first byte of a token. A TLS handshake starts with 0x16, and text protocols with ASCII. */
 export const TOKEN_MARK = 0xc1;
 
+const PUNCHED = "punched via ";
+
 /** A socket at the relay that has sent a token. */
 export interface Leg {
   readonly bytesRead: number;
@@ -23,6 +25,9 @@ export interface Taker<L> {
   onMissed(): void;
 }
 
+/** Runs once both legs have arrived, and makes sure that both close in the end. */
+export type JoinLegs<L> = (one: L, other: L) => void;
+
 interface OpenSplice<L> {
   readonly keys: readonly string[];
   /** The legs that have arrived and are still open. */
@@ -30,6 +35,7 @@ interface OpenSplice<L> {
   /** The expiry of the tokens, and later the next idle check. */
   timer: Timer;
   readonly resolveClosed: () => void;
+  readonly join: JoinLegs<L>;
   taker: Taker<L> | undefined;
   isJoined: boolean;
 }
@@ -42,15 +48,12 @@ interface OpenSplice<L> {
  */
 export class RelaySplices<L extends Leg> {
   readonly #env: Env;
-  readonly #join: (one: L, other: L) => void;
   readonly #open = new Set<OpenSplice<L>>();
   readonly #byUnusedToken = new Map<string, OpenSplice<L>>();
   #isClosed = false;
 
-  /** @param join - copies between two legs, and makes sure that each closes after the other */
-  constructor(env: Env, join: (one: L, other: L) => void) {
+  constructor(env: Env) {
     this.#env = env;
-    this.#join = join;
   }
 
   /** False if no token is valid now. */
@@ -59,7 +62,7 @@ export class RelaySplices<L extends Leg> {
   }
 
   /** Implements `Transport.splice`. */
-  open(): Splice {
+  open(join: JoinLegs<L>): Splice {
     const tokens = [this.#newToken(), this.#newToken()] as const;
     let resolveClosed = (): void => {};
     const closed = new Promise<void>((resolve) => {
@@ -68,7 +71,15 @@ export class RelaySplices<L extends Leg> {
     const destroy = (): void => this.#destroySplice(splice);
     const timer = this.#env.after(LIMITS.relayTokenMs, destroy);
     const keys = tokens.map(keyOf);
-    const splice: OpenSplice<L> = { keys, legs: new Set(), timer, resolveClosed, taker: undefined, isJoined: false };
+    const splice: OpenSplice<L> = {
+      keys,
+      legs: new Set(),
+      timer,
+      resolveClosed,
+      join,
+      taker: undefined,
+      isJoined: false,
+    };
     this.#open.add(splice);
     for (const key of keys) this.#byUnusedToken.set(key, splice);
     if (this.#isClosed) destroy();
@@ -127,7 +138,7 @@ export class RelaySplices<L extends Leg> {
     splice.timer.cancel();
     if (other === undefined) return splice.taker?.onLeg(one);
     this.#closeWhenIdle(splice, () => one.bytesRead + other.bytesRead);
-    this.#join(one, other);
+    splice.join(one, other);
   }
 
   #closeWhenIdle(splice: OpenSplice<L>, bytesRead: () => number): void {
@@ -162,7 +173,13 @@ export interface CircuitRoute {
  * Returns the route to peer `id` over a circuit. Unless the peer is the relay at its own address, `remoteAddress` is
  * deliberately not `host:port`, so that the peer never counts as local, or as reached at an address.
  */
-export function routeOf(id: PeerId, { relay, address }: Circuit): CircuitRoute {
+export function routeOf(id: PeerId, { relay, address, isPunch }: Circuit): CircuitRoute {
+  if (isPunch === true) return { remoteAddress: `${PUNCHED}${UniqueId.short(relay)}`, relay: undefined };
   if (id === relay && address !== undefined) return { remoteAddress: address, relay: undefined };
   return { remoteAddress: `relay ${UniqueId.short(relay)}`, relay: address === undefined ? undefined : relay };
+}
+
+/** True for a link that travels over a punched connection. It has no relay, but no address at which to probe its peer either. */
+export function isPunched({ remoteAddress }: { readonly remoteAddress: Address }): boolean {
+  return remoteAddress.startsWith(PUNCHED);
 }

@@ -35,6 +35,8 @@ export interface Circuit {
   /** Where this node reaches the relay. Undefined if this node is the relay, and takes the other side's socket itself. */
   readonly address: Address | undefined;
   readonly token: Uint8Array;
+  /** The relay only introduces the two sides, which then connect to each other. */
+  readonly isPunch?: boolean;
 }
 
 /** A circuit at its relay, which joins the two sockets that send its tokens. */
@@ -86,8 +88,10 @@ export interface Transport {
   /**
    * Opens a circuit at this node, which must listen. Its sockets do not count towards the limits of incoming
    * connections, so the caller must limit the number of circuits.
+   *
+   * @param isPunch - see `Circuit`
    */
-  splice(): Splice;
+  splice(isPunch?: boolean): Splice;
   /**
    * Sends the token to the relay, and then dials the peer through it like `dial`.
    * @throws DialError; the reason of `signal`

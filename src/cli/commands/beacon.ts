@@ -25,6 +25,7 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
     ...LISTEN_OPTIONS,
     "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id each start)" },
     "no-relay": { type: "boolean", help: "do not relay (also: MOSAIK_RELAY=0)" },
+    punch: { type: "boolean", help: "help nodes behind NAT to connect directly (experimental)" },
   },
   async run(call) {
     const dataDir = call.values["data-dir"];
@@ -35,7 +36,10 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
       );
     }
     const relay = !call.values["no-relay"] && (call.settings.relay ?? true);
-    return asPeer(call, { listen: call.settings.listen, dataDir, relay, needsPeers: false }, async (network) => {
+    const { punch } = call.values;
+    if (punch && !relay) throw wrongUsage("--punch needs a beacon that relays: remove --no-relay or MOSAIK_RELAY=0");
+    const options = { listen: call.settings.listen, dataDir, relay, punch, needsPeers: false };
+    return asPeer(call, options, async (network) => {
       const { addresses } = network.status();
       const lines = dataDir === undefined ? addresses : addresses.map((address) => `${network.peerId}@${address}`);
       call.output.print({ addresses, peer: network.peerId }, lines.join("\n"));

@@ -168,6 +168,20 @@ export class MemoryNetwork implements MemoryEndOwner {
    */
   connect(dialler: MemoryTransport, address: Address, protocol: Protocol): MemoryConnection {
     const to = this.#conditions.leadsTo?.(dialler.address, address, protocol) ?? address;
+    const { ends, pipes } = this.#openPair(dialler, address, to);
+    if (this.#conditions.dropsDial?.(dialler.address, to)) pipes[0].becomeBlackHole();
+    return ends[0];
+  }
+
+  /** @internal Opens a connection that both transports dial at the same time, which passes their NATs. @returns the first one's end */
+  punch(one: MemoryTransport, other: MemoryTransport): MemoryConnection {
+    const [near, far] = this.#openPair(one, other.address, other.address).ends;
+    far.adopt(other, other.env);
+    return near;
+  }
+
+  /** @param to - the listener to which `address` leads */
+  #openPair(dialler: MemoryTransport, address: Address, to: Address): Pair {
     const onOver = (): void => this.#onConnectionEnded(pair);
     const common = { owner: this, onOver };
     const near = new MemoryConnection({
@@ -189,8 +203,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     const pair: Pair = { ends: [near, far], pipes: [there, back] };
     this.#pairs.add(pair);
     near.adopt(dialler, dialler.env);
-    if (this.#conditions.dropsDial?.(dialler.address, to)) there.becomeBlackHole();
-    return near;
+    return pair;
   }
 
   // ── Owner of ends at addresses with no listener ──

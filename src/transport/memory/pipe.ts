@@ -4,6 +4,7 @@ import type { KeyExporter } from "../key-exporter.ts";
 import type { Address, DialFailure, Protocol } from "../types.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { NetworkConditions, SharedLink } from "./network-conditions.ts";
+import type { Introduction } from "./punch.ts";
 
 /** Bytes that may be in flight and unread, like a TCP window. More bytes wait at the sender. */
 const WINDOW_BYTES = 256 * 1024;
@@ -15,6 +16,7 @@ const RECORD_BYTES = 16 * 1024;
 /** Signals that travel through the pipe together with bytes. */
 export type PipeSignal =
   | { readonly type: "token"; readonly token: Uint8Array }
+  | { readonly type: "introduction"; readonly introduction: Introduction }
   | { readonly type: "hello"; readonly peerId: PeerId; readonly session: MemorySession }
   | { readonly type: "verdict"; readonly verdict: HandshakeVerdict }
   | { readonly type: "open" }

@@ -22,6 +22,7 @@ import type { MemoryConnection, MemoryEndOwner } from "./connection.ts";
 import { MemoryProbe } from "./host-liveness-probe.ts";
 import type { MemoryNetwork, MemoryTransportOptions } from "./network.ts";
 import type { HandshakeVerdict, MemorySession, PipeSignal } from "./pipe.ts";
+import { type Introduction, introduceLegs } from "./punch.ts";
 import { joinLegs, MemoryLeg } from "./relay-leg.ts";
 
 /** Time after which a resolver without an answer asks again, as in glibc. */
@@ -46,6 +47,11 @@ interface Accepted {
 interface Via {
   readonly id: PeerId;
   readonly circuit: Circuit;
+}
+
+interface Punch {
+  readonly deadline: Timer;
+  readonly onIntroduction: (introduction: Introduction) => void;
 }
 
 interface Listening {
@@ -77,6 +83,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   readonly #dialling = new Map<MemoryConnection, Dialling>();
   readonly #accepted = new Map<MemoryConnection, Accepted>();
   readonly #legs = new Map<MemoryConnection, MemoryLeg>();
+  /** The connections to a relay that wait for an introduction, or for the peer's attempt. */
+  readonly #punches = new Map<MemoryConnection, Punch>();
   readonly #splices: RelaySplices<MemoryLeg>;
   #listening: Listening | undefined;
   #isClosed = false;
@@ -91,7 +99,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.peerId = identity.peerId;
     this.#limits = transportLimits(limits);
     this.#admission = new ConnectionLimits(this.#limits);
-    this.#splices = new RelaySplices(env, (one, other) => joinLegs(this.peerId, one, other));
+    this.#splices = new RelaySplices(env);
   }
 
   get localAddresses(): readonly Address[] {
@@ -141,8 +149,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     return this.#dial(peer, protocol, signal, undefined);
   }
 
-  splice(): Splice {
-    return this.#splices.open();
+  splice(isPunch = false): Splice {
+    return this.#splices.open(isPunch ? introduceLegs : (one, other) => joinLegs(this.peerId, one, other));
   }
 
   dialCircuit(id: PeerId, circuit: Circuit, protocol: Protocol, { signal }: DialOptions): Promise<Connection> {
@@ -185,6 +193,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#dialling.clear();
     this.#accepted.clear();
     this.#legs.clear();
+    this.#punches.clear();
   }
 
   async #close(): Promise<void> {
@@ -247,8 +256,28 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     const end = this.#network.connect(this, address, "");
     end.reroute(routeOf(id, circuit));
     end.send({ type: "token", token });
+    if (circuit.isPunch === true) return this.#punch(end, onEnd);
     onEnd(end);
     return () => end.destroy();
+  }
+
+  /** @param leg - the connection to the relay @returns a function that abandons the attempt */
+  #punch(leg: MemoryConnection, onEnd: (end: MemoryConnection) => void): () => void {
+    let current = leg;
+    const onPunched = (end: MemoryConnection): void => {
+      current = end;
+      end.reroute(leg);
+      onEnd(end);
+    };
+    this.#ends.add(leg);
+    this.#punches.set(leg, {
+      deadline: this.env.after(this.#limits.handshakeTimeoutMs, () => leg.destroy()),
+      onIntroduction: (introduction) =>
+        introduction.accept({ transport: this, leg, onEnd: onPunched }, (one, other) =>
+          this.#network.punch(one, other),
+        ),
+    });
+    return () => current.destroy();
   }
 
   // ── For the ends ──
@@ -265,6 +294,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   #onHandshakeSignal(end: MemoryConnection, signal: PipeSignal): void {
     if (signal.type === "token") this.#onToken(end, signal.token);
+    else if (signal.type === "introduction") this.#punches.get(end)?.onIntroduction(signal.introduction);
     else if (signal.type === "hello") this.#onHello(end, signal.peerId, signal.session);
     else if (signal.type === "verdict") this.#onHandshakeResult(end, signal.verdict);
     else if (signal.type === "open") this.#onOpen(end);
@@ -285,6 +315,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#accepted.delete(end);
     this.#legs.get(end)?.onGone();
     this.#legs.delete(end);
+    this.#punches.get(end)?.deadline.cancel();
+    this.#punches.delete(end);
     if (this.#ends.size === 0) this.#onceEmpty?.();
   }
 

@@ -26,6 +26,7 @@ import type { TlsConnection } from "./connection.ts";
 import { type DialerOptions, dialAddress, dialThrough, probeHost, resolveHost, sendToken } from "./dialer.ts";
 import { LateHandshakes } from "./late-handshakes.ts";
 import { OpenSockets } from "./open-sockets.ts";
+import { introduceLegs, punchThrough } from "./punch.ts";
 import { joinLegs, type TcpLeg } from "./relay-leg.ts";
 import { resolveService } from "./resolve-srv.ts";
 
@@ -95,7 +96,7 @@ class TlsTransport implements Transport {
     this.#identity = identity;
     this.#limits = transportLimits(limits);
     this.#late = new LateHandshakes(env);
-    this.#splices = new RelaySplices(env, joinLegs);
+    this.#splices = new RelaySplices(env);
   }
 
   get localAddresses(): readonly Address[] {
@@ -194,8 +195,8 @@ class TlsTransport implements Transport {
     );
   }
 
-  splice(): Splice {
-    return this.#splices.open();
+  splice(isPunch = false): Splice {
+    return this.#splices.open(isPunch ? introduceLegs : joinLegs);
   }
 
   dialCircuit(id: PeerId, circuit: Circuit, protocol: Protocol, options: DialOptions): Promise<Connection> {
@@ -245,9 +246,10 @@ class TlsTransport implements Transport {
     }
   }
 
-  /** Returns this node's socket of a circuit: a new one to the relay, or the other side's if this node is the relay. */
-  #enterCircuit({ address, token }: Circuit, signal: AbortSignal): Promise<Socket> {
-    if (address !== undefined) return sendToken(this.#dialerOptions(), { address, token }, signal);
+  /** Returns this node's socket of a circuit: a new one to the relay or the peer, or the other side's if this node is the relay. */
+  #enterCircuit({ address, token, isPunch }: Circuit, signal: AbortSignal): Promise<Socket> {
+    const enter = isPunch === true ? punchThrough : sendToken;
+    if (address !== undefined) return enter(this.#dialerOptions(), { address, token }, signal);
     const missed = (): DialError => new DialError("unreachable", "the peer did not connect to this relay");
     const attempt = { env: this.#env, signal, timeoutMs: this.#limits.handshakeTimeoutMs, onTimeout: missed };
     return withDeadline<Socket>(attempt, (resolve, reject) =>

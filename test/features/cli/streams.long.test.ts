@@ -179,6 +179,12 @@ describe("mosaik beacon", () => {
     deepEqual([await relays(), await relays("--no-relay")], [true, undefined]);
   });
 
+  it("rejects `--punch` with `--no-relay`", async () => {
+    const { exitCode, stderr } = await mosaik(["beacon", "--punch", "--no-relay"], env);
+    equal(exitCode, 2);
+    match(stderr, /--punch needs a beacon that relays/);
+  });
+
   it("keeps its id in `--data-dir`, and ignores MOSAIK_DATA_DIR", async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-beacon-"));
     t.after(() => rmSync(folder, { recursive: true, force: true }));
