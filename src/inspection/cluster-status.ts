@@ -8,18 +8,13 @@ import { mergeOutdatedObservers } from "./outdated-observers.ts";
 import { type AdmissionSummary, summarizeAdmissions } from "./summarize-admissions.ts";
 import { type CollectionsSummary, summarizeCollections } from "./summarize-collections.ts";
 import { type DatabaseSummary, summarizeDatabase } from "./summarize-database.ts";
+import { type RelayedLinkSummary, summarizeLinks } from "./summarize-links.ts";
 import { summarizeLostGroups } from "./summarize-lost-groups.ts";
 import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
 import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
 import { summarizeVersion, type VersionSummary } from "./summarize-version.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
-
-/** Two nodes that have at least one link through a relay. All three are given by name. */
-export interface RelayedLinkSummary {
-  readonly between: readonly [string, string];
-  readonly relay: string;
-}
 
 /** `down`: a group cannot accept writes. `degraded`: something needs attention. `unknown`: no node could be queried. */
 export type NetworkVerdict = "well" | "degraded" | "down" | "unknown";
@@ -37,6 +32,8 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeSummary[];
   /** Undefined if no link between these nodes is relayed. */
   readonly relayedLinks?: readonly RelayedLinkSummary[] | undefined;
+  /** The pairs of nodes that have a direct connection through their NATs. Undefined if there are none. */
+  readonly punchedLinks?: readonly Pick<RelayedLinkSummary, "between">[] | undefined;
   /** Who is admitted by what. Undefined if no node has `require`, or if the status covers one group. */
   readonly admissions?: readonly AdmissionSummary[] | undefined;
   /** Undefined unless the secret is being rotated. Its message is the first of the notes. */
@@ -199,7 +196,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   const nodes = nodesOf(survey, names)
     .filter(({ id }) => only === undefined || (id !== null && members.has(id)))
     .map((node) => ({ ...node, groups: rolesOf(node, views, groups) }));
-  const relayedLinks = summarizeRelayedLinks(survey.reports, names.of, (id) => only === undefined || members.has(id));
+  const links = summarizeLinks(survey.reports, names.of, (id) => only === undefined || members.has(id));
   const rotation = summarizeRotation(survey, names.of);
   const reported = survey.reports.map((report) => [report, aheadMs(report)] as const);
   const admissions = only === undefined ? summarizeAdmissions(reported, names.of) : [];
@@ -210,7 +207,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     notes: [...(rotation === null ? [] : [rotation.message]), ...notes, ...notesOfUnasked(survey, nodes, lost.ids)],
     groups,
     nodes,
-    ...(relayedLinks.length === 0 ? {} : { relayedLinks }),
+    ...links,
     ...(admissions.length === 0 ? {} : { admissions }),
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? summarizeStreams(survey.reports, names.of) : [],
@@ -575,20 +572,4 @@ function compare(a: string, b: string): number {
 function relayIds(reports: readonly NodeReport[]): ReadonlySet<string> {
   const all = reports.flatMap((report) => [report, ...report.peers]);
   return new Set(all.filter(({ isRelay }) => isRelay === true).map(({ id }) => id));
-}
-
-/** Merges the relayed links that both ends report. @param isShown - whether a node is in the status */
-function summarizeRelayedLinks(
-  reports: readonly NodeReport[],
-  nameOf: (id: string) => string,
-  isShown: (id: string) => boolean,
-): readonly RelayedLinkSummary[] {
-  const links = new Map<string, RelayedLinkSummary>();
-  for (const { id: by, peers } of reports.filter(({ id }) => isShown(id))) {
-    for (const { id, relayedBy = [] } of peers.filter((peer) => isShown(peer.id))) {
-      const between = [nameOf(by), nameOf(id)].sort() as [string, string];
-      for (const relay of relayedBy.map(nameOf)) links.set(JSON.stringify([between, relay]), { between, relay });
-    }
-  }
-  return [...links].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, link]) => link);
 }

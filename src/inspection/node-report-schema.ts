@@ -147,6 +147,8 @@ const peerReport = object({
   hasRelayLink: optional(boolean),
   /** The relays that carry links between the reporting node and this peer. */
   relayedBy: optional(list(peerId)),
+  /** The two nodes have a direct connection through their NATs. Since 0.10.0. */
+  isPunched: optional(boolean),
 });
 
 export type StreamPeerReport = ReturnType<typeof streamPeerReport>;

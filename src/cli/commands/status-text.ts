@@ -20,8 +20,8 @@ const EVENTS_MAX = 12;
 const NAMES_MAX = 3;
 /** `--json` has all streams. */
 const STREAMS_MAX = 20;
-/** `--json` has all relayed links. */
-const RELAYED_LINKS_MAX = 10;
+/** `--json` has all relayed and punched links. */
+const LINKS_MAX = 10;
 /** `--json` has more of the nodes that a version waits for. */
 const AWAITED_MAX = 3;
 const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
@@ -49,6 +49,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
     streams,
     nodes,
     relayedLinks = [],
+    punchedLinks = [],
     admissions = [],
     events,
   } = clusterStatus;
@@ -71,7 +72,8 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (streams.length > 0) parts.push(streamTable(streams));
   if (nodes.length > 0) parts.push(nodeTable(clusterStatus, atMs));
-  if (relayedLinks.length > 0) parts.push(relayedLinksText(relayedLinks));
+  if (relayedLinks.length > 0) parts.push(linksText(["RELAYED LINK", "RELAY"], relayedLinks));
+  if (punchedLinks.length > 0) parts.push(linksText(["PUNCHED LINK", "PATH"], punchedLinks));
   if (admissions.length > 0)
     parts.push(table([["NODE", "EXPIRES", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
   const past = events.slice(-EVENTS_MAX).map(({ atMs: then, message }) => [`${lengthOf(atMs - then)} ago`, message]);
@@ -173,10 +175,13 @@ export function addressText({ address, isRelay, via }: NodeSummary): string {
   return [address, isRelay && "(relay)", via && `via ${via}`].filter(Boolean).join(" ");
 }
 
-function relayedLinksText(links: NonNullable<ClusterStatus["relayedLinks"]>): string {
-  const rows = links.slice(0, RELAYED_LINKS_MAX).map(({ between, relay }) => [between.join(" ↔ "), relay]);
+function linksText(
+  heading: readonly string[],
+  links: readonly { readonly between: readonly string[]; readonly relay?: string }[],
+): string {
+  const rows = links.slice(0, LINKS_MAX).map(({ between, relay = "direct" }) => [between.join(" ↔ "), relay]);
   const more = links.length > rows.length ? [[`and ${links.length - rows.length} more`]] : [];
-  return table([["RELAYED LINK", "RELAY"], ...rows, ...more]);
+  return table([heading, ...rows, ...more]);
 }
 
 /** A node before 0.9.0 does not report whether it is a learner or an observer. */

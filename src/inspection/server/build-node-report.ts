@@ -4,6 +4,7 @@ import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from 
 import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { RelayServer } from "../../relay/index.ts";
 import type { ServiceRegistry } from "../../services/index.ts";
+import { isPunched } from "../../transport/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { HistoryRecorder } from "../history-recorder.ts";
 import type {
@@ -172,6 +173,7 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
     const known = relayedBy.get(remoteId) ?? [];
     if (by !== undefined && !known.includes(by)) relayedBy.set(remoteId, [...known, by]);
   }
+  const punched = new Set([...links].filter(isPunched).map(({ remoteId }) => remoteId));
   const voters = new Set(groups.members.flatMap(({ member }) => member.health.voters));
   const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
   const peers = new Map<PeerId, PeerReport>();
@@ -181,7 +183,8 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
     const { name = "", addresses = [] } = known ?? {};
     const heardMs = missing.has(id) ? knownVoters.get(id)?.heardMs : undefined;
     const relaying = { isRelay: entry?.isRelay, hasRelayLink: relay?.isLinked(id), relayedBy: relayedBy.get(id) };
-    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id), ...relaying });
+    const path = { ...relaying, isPunched: punched.has(id) || undefined };
+    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id), ...path });
   };
   for (const id of voters) add(id, directory.get(id));
   for (const { id } of directory.peers()) add(id, directory.get(id));

@@ -13,8 +13,8 @@ const FIRST = "10.0.0.1:7000";
 const never = (): AbortSignal => new AbortController().signal;
 
 /** A relay, `ada` and `bob` behind different NATs, and a client outside. */
-async function start(simulation: Simulation, options: NetworkOptions, addresses: readonly string[]) {
-  const relay = await simulation.addNode("relay", { ...options, nodeName: "relay", relay: true });
+async function start(simulation: Simulation, { punch, ...options }: NetworkOptions, addresses: readonly string[]) {
+  const relay = await simulation.addNode("relay", { ...options, nodeName: "relay", relay: true, punch });
   const atHome = (nodeName: string): Promise<SimulatedNode> =>
     simulation.addNode(nodeName, { ...options, nodeName, bootstrap: FIRST }, { nat: nodeName });
   const [ada, bob] = [await atHome("ada"), await atHome("bob")];
@@ -130,3 +130,13 @@ check("a relay that carries nothing adds no table", async ({ simulation, surveyo
   doesNotMatch(statusText("shop", clusterStatus, 0), /RELAYED|via/);
   ok(!("relayedLinks" in clusterStatus));
 });
+
+check(
+  "the status lists a punched link as direct",
+  async ({ surveyor }) => {
+    const clusterStatus = clusterStatusOf(await surveyor.poll());
+    deepEqual([clusterStatus.relayedLinks, clusterStatus.punchedLinks], [undefined, [{ between: ["ada", "bob"] }]]);
+    match(statusText("shop", clusterStatus, 0), /\n\nPUNCHED LINK +PATH\nada ↔ bob +direct$/);
+  },
+  { secret: SECRET, punch: true },
+);
