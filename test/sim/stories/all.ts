@@ -11,6 +11,7 @@ import "./operators.ts";
 import "./orders/story.ts";
 import "./outbox.ts";
 import "./partitions.ts";
+import "./punching.ts";
 import "./reach.ts";
 import "./recover.ts";
 import "./relays.ts";

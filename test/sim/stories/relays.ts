@@ -1,30 +1,16 @@
 import { deepEqual, doesNotMatch, doesNotReject, equal, match, ok } from "node:assert/strict";
 import { LIMITS } from "../../../src/env/index.ts";
-import { defineLocks, defineService, defineStream, type NetworkOptions } from "../../../src/index.ts";
+import { defineLocks, defineService, defineStream } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { Counter } from "./cast.ts";
+import { FIRST, joinCounter, startAtHome, startRelay } from "./relay-kit.ts";
 import { story } from "./story.ts";
 import type { StorySim } from "./story-sim.ts";
 
-/** The address of the node that starts first. */
-const FIRST = "10.0.0.1:7000";
 /** With so many groups, some share a connection, even though the first few links are dialed before the catalog lists all groups. */
 const GROUPS = LIMITS.ownConnectionsMax + 4;
 const Ticks = defineStream<number>("ticks");
 const Double = defineService<number, number>("double");
-
-function startRelay(sim: StorySim, name = "relay", options: NetworkOptions = {}): Promise<SimulatedNode> {
-  return sim.simulation.addNode(name, { relay: true, ...options });
-}
-
-/** Starts a node behind its own NAT. All such nodes have the same private address. */
-function startAtHome(sim: StorySim, name: string, options: NetworkOptions = {}): Promise<SimulatedNode> {
-  return sim.simulation.addNode(
-    name,
-    { bootstrap: FIRST, ...options },
-    { nat: name, privateAddress: "192.168.1.2:7000" },
-  );
-}
 
 /** Starts a node behind its own NAT, at an address that does not respond to others. */
 function startHidden(sim: StorySim, name: string): Promise<SimulatedNode> {
@@ -41,9 +27,6 @@ function linksOf({ network }: SimulatedNode, protocol: string): readonly Inspect
 function metricOf({ network }: SimulatedNode, name: string): number {
   return Number(new RegExp(`^mosaik_relay_${name}\\S* (\\d+)`, "m").exec(network.metrics())?.[1]);
 }
-
-const joinCounter = ({ network }: SimulatedNode, expect: number, name = "counter") =>
-  network.groups.join(name, { machine: Counter, expect });
 
 /** Both nodes join with `expect: 1` and write immediately. Two groups would each return 1. */
 async function writeFromBoth(ada: SimulatedNode, bob: SimulatedNode): Promise<void> {

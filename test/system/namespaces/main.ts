@@ -10,6 +10,12 @@ import { MissingRelease } from "../../compat/builds/releases.ts";
 import { findNamespaces } from "../tools/programs.ts";
 import { chatMeetsThroughDht, chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
 import { Namespaces } from "./namespaces.ts";
+import {
+  nodesPunchPastResettingRouter,
+  punchedLinksSurviveNewAddress,
+  randomPortsStayRelayed,
+  releasedNodeStaysRelayed,
+} from "./punch-scenarios.ts";
 import { groupSurvivesBeaconRestart, groupTakesDirectPath, releasedMembersWork } from "./relay-scenarios.ts";
 import {
   deadRecordsAreDisplaced,
@@ -34,6 +40,10 @@ const SCENARIOS = Object.entries({
   "dht-released": releasedNodeMeetsThroughDht,
   "mdns-reflector": nodesMeetThroughReflector,
   "mdns-no-ipv4": unusableLanIsReported,
+  "punch-resets": nodesPunchPastResettingRouter,
+  "punch-random-ports": randomPortsStayRelayed,
+  "punch-new-address": punchedLinksSurviveNewAddress,
+  "punch-released": releasedNodeStaysRelayed,
   "relay-restart": groupSurvivesBeaconRestart,
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,

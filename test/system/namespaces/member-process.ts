@@ -65,6 +65,10 @@ const ORDERS = {
     return starts;
   },
   sentBytes: async () => Number(/^mosaik_network_sent_bytes_total\S* (\S+)/m.exec(network.metrics())?.[1]),
+  punches: async (result: string) =>
+    Number(
+      new RegExp(`^mosaik_hole_punches_total.*result="${result}"\\S* (\\d+)`, "m").exec(network.metrics())?.[1] ?? 0,
+    ),
   tryLock: async () => (lease = await locks.tryAcquire("key")) !== undefined,
   unlock: async () => lease?.release(),
   /** Sends the numbers below `count`, once there is a consumer. */

@@ -6,7 +6,7 @@ import { endOf, linesOf } from "../../support/children.ts";
 import { program } from "../../support/program.ts";
 import { eventually } from "./eventually.ts";
 import type { MemberSettings, Orders } from "./member-process.ts";
-import type { Host, Namespaces } from "./namespaces.ts";
+import type { Host, Namespaces, RouterKind } from "./namespaces.ts";
 
 export const SECRET = "the secret of the namespaces";
 const CLI_ENV = { MOSAIK_NETWORK: "reach", MOSAIK_SECRET: SECRET };
@@ -80,14 +80,18 @@ export async function recordsFrom(host: Host, at: string): Promise<readonly stri
 }
 
 /** A public server, and two hosts behind different NATs. */
-export async function twoHomes(world: Namespaces, prefixes: readonly [string, string] = ["192.168.1", "192.168.1"]) {
+export async function twoHomes(
+  world: Namespaces,
+  prefixes: readonly [string, string] = ["192.168.1", "192.168.1"],
+  routers: readonly RouterKind[] = [],
+) {
   const internet = await world.lan("198.51.100");
   const server = await world.host(internet);
-  const home = async (prefix: string) => {
-    const { router, lan } = await world.nat(internet, prefix);
+  const home = async (at: 0 | 1) => {
+    const { router, lan } = await world.nat(internet, prefixes[at], routers[at]);
     return { router, lan, host: await world.host(lan) };
   };
-  return { internet, server, left: await home(prefixes[0]), right: await home(prefixes[1]) };
+  return { internet, server, left: await home(0), right: await home(1) };
 }
 
 /** Each member's write sees the one before, so they are in the same group. */

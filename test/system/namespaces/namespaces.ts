@@ -54,15 +54,20 @@ export class Namespaces {
     return new Lan(await this.host(), prefix, undefined);
   }
 
-  /** Creates a LAN behind a router that picks a random port for each outgoing connection, and lets no incoming connection through. */
-  async nat(outside: Lan, prefix: string): Promise<Nat> {
+  /** Creates a LAN behind a router that lets no incoming connection through. By default, it picks a random port for each outgoing one. */
+  async nat(
+    outside: Lan,
+    prefix: string,
+    { keepsPorts = false, unsolicited = "accept" }: RouterKind = {},
+  ): Promise<Nat> {
     const router = await this.host(outside);
     const lan = new Lan(router, prefix, `${prefix}.1`);
     router.run("sh", ["-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"]);
     router.nft(`
       table ip router {
-        chain postrouting { type nat hook postrouting priority srcnat; oifname "eth0" masquerade fully-random; }
+        chain postrouting { type nat hook postrouting priority srcnat; oifname "eth0" masquerade ${keepsPorts ? "" : "fully-random"}; }
         chain forward { type filter hook forward priority filter; iifname "eth0" ct state new drop; }
+        chain input { type filter hook input priority filter; ${INPUT_RULES[unsolicited]} }
       }`);
     return { router, lan };
   }
@@ -83,6 +88,19 @@ export class Namespaces {
     });
     return holder.pid as number;
   }
+}
+
+/** What a router does with a packet for itself that belongs to no connection. */
+const INPUT_RULES = {
+  accept: "",
+  drop: 'iifname "eth0" ct state { new, invalid } drop;',
+  reset: 'iifname "eth0" meta l4proto tcp ct state new reject with tcp reset;',
+} as const;
+
+export interface RouterKind {
+  /** An outgoing connection keeps its source port, as on most home routers. */
+  readonly keepsPorts?: boolean;
+  readonly unsolicited?: keyof typeof INPUT_RULES;
 }
 
 export interface Nat {

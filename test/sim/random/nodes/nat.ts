@@ -15,11 +15,13 @@ export interface NatPlan {
   readonly isNatShared: boolean;
   /** True if initial members behind NAT all advertise the same private address. */
   readonly hasSameAddress: boolean;
+  /** True if the relays help the others to punch holes. */
+  readonly punches: boolean;
   /** Each of these faults must have an effect in this run. */
   readonly faults: readonly FaultKind[];
 }
 
-export const NO_NAT: NatPlan = { relays: [], isNatShared: false, hasSameAddress: false, faults: [] };
+export const NO_NAT: NatPlan = { relays: [], isNatShared: false, hasSameAddress: false, punches: false, faults: [] };
 
 const PRIVATE_ADDRESS = "192.168.7.2:7000";
 /** Relayed peers are dialed directly once a minute. */
@@ -32,9 +34,10 @@ export function drawNat(random: SeededRandom, initialMembers: readonly string[])
   const relays = hasTwo ? [first, random.pick(initialMembers.filter((name) => name !== first))] : [first];
   const [isNatShared, hasSameAddress] = [random.chance(1, 2), random.chance(1, 2)];
   const faults: FaultKind[] = ["nat", "relayed", "relay-loss"];
+  const punches = random.fork("punching").chance(1, 3);
   // Even without a NAT, others cannot dial a node at an address that is also their own.
-  if (!hasSameAddress && random.chance(1, 2)) faults.push("nat-gone");
-  return { relays, isNatShared, hasSameAddress, faults };
+  if (!hasSameAddress && !punches && random.chance(1, 2)) faults.push("nat-gone");
+  return { relays, isNatShared, hasSameAddress, punches, faults };
 }
 
 /** The NATs and relays of one run. */
@@ -61,8 +64,8 @@ export class Nats {
 
   /** With fixed addresses, a node behind NAT must list the relays, because a relay that starts later cannot dial it. */
   optionsOf(name: string, bootstrap: Bootstrap): NetworkOptions {
-    const { relays } = this.#plan;
-    if (relays.includes(name)) return { relay: true };
+    const { relays, punches } = this.#plan;
+    if (relays.includes(name)) return punches ? { relay: true, punch: true } : { relay: true };
     if (relays.length === 0 || bootstrap !== "addresses") return {};
     return { bootstrap: relays.map((relay) => this.#simulation.addressOf(this.#initialMembers.indexOf(relay))) };
   }
@@ -81,8 +84,9 @@ export class Nats {
     return relays.length === 0 || nodes.filter((node) => this.isRelay(node)).length < relays.length;
   }
 
-  circuitsOf(relay: SimulatedNode): number {
-    return this.#circuits.get(relay)?.count ?? 0;
+  /** True if the relay carries a circuit, or if punched connections have to outlive it. */
+  isInUse(relay: SimulatedNode): boolean {
+    return this.#plan.punches || (this.#circuits.get(relay)?.count ?? 0) > 0;
   }
 
   /** Removes a node's NAT until a node behind another NAT has a direct link to it. Half of the NATs then return. */
@@ -111,8 +115,8 @@ export class Nats {
     const circuits = { count: 0 };
     this.#circuits.set(node, circuits);
     const [splice, dialCircuit] = [transport.splice.bind(transport), transport.dialCircuit.bind(transport)];
-    transport.splice = () => {
-      const opened = splice();
+    transport.splice = (isPunch) => {
+      const opened = splice(isPunch);
       circuits.count++;
       void opened.closed.then(() => circuits.count--);
       return opened;
@@ -135,7 +139,7 @@ export const NAT_EPISODES: Readonly<Partial<Record<FaultKind, Episode<NodeEpisod
     const { simulation, random, nats } = scene;
     const relay = random.pick(simulation.nodes.filter((node) => nats.isRelay(node)));
     const die = (): Promise<void> => {
-      if (nats.circuitsOf(relay) > 0) simulation.faults.count("relay-loss");
+      if (nats.isInUse(relay)) simulation.faults.count("relay-loss");
       return dieAndReturn(scene, relay, random.chance(1, 2));
     };
     await withMortal(scene, die, relay);
