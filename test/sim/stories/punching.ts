@@ -212,7 +212,7 @@ for (const moved of ["ada", "bob"] as const) {
       onArrival?.(from, to, length);
     };
     const writing = groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 6_000 }));
-    const returning = sim.until(() => producer.consumers.length === 1 && pathOf(ada, bob) === "relayed", {
+    const returning = sim.meets(() => producer.consumers.length === 1 && pathOf(ada, bob) === "relayed", {
       withinMs: 3_200,
     });
     await sim.until(() => hasReachedRelay, { withinMs: 3_000 });
