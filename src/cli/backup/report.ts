@@ -1,14 +1,13 @@
 /** Reports a stored backup to the node, or warns that it may lack writes. */
-import type { CliCall } from "../cli-command.ts";
+
 import { failureOf } from "../cli-failure.ts";
 import type { Output } from "../output.ts";
+import type { RunningCommand } from "../running-command.ts";
 import { quoted } from "./manifest.ts";
 import type { BackupSource } from "./source.ts";
 
-type Call = Pick<CliCall, "output" | "signals">;
-
 export async function reportStored(
-  call: Call,
+  call: RunningCommand,
   source: BackupSource,
   groups: readonly { readonly name: string; readonly entriesLeftOut?: number | undefined }[],
   hasConflict = false,
@@ -23,7 +22,7 @@ export async function reportStored(
 
 /** Only warns if it fails, because the backup is already stored. */
 export async function reportComplete(
-  { output, signals }: Call,
+  { output, signals }: RunningCommand,
   source: BackupSource,
   groups: readonly string[],
   hasConflict = false,

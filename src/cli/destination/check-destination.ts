@@ -1,14 +1,15 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import type { Variables } from "../../settings/index.ts";
 import { MANIFEST_FILE } from "../backup/manifest.ts";
-import type { CliCall } from "../cli-command.ts";
 import { CliFailure, failureOf, wrongUsage } from "../cli-failure.ts";
+import type { RunningCommand } from "../running-command.ts";
 import { pointIdOf } from "../series/names.ts";
 import { readBucketSettings } from "./bucket-settings.ts";
 import { findMistake } from "./destination.ts";
 import { isBucket, openDestination } from "./open-destination.ts";
 
-type Call = Pick<CliCall, "output" | "settings" | "signals">;
+type Call = RunningCommand & { readonly settings: { readonly variables: Variables } };
 
 /**
  * Logs the warnings about a bucket's settings, and rejects a mistyped destination. If that already has backups, it only warns, because they may be

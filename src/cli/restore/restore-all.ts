@@ -1,27 +1,14 @@
 /** `mosaik restore --all`: replaces all groups of a stopped node with those of a backup. */
-import { promises as files } from "node:fs";
-import { join, resolve } from "node:path";
-import { idOfName, UniqueId } from "../../identity/index.ts";
-import { RESTORE_FOLDER } from "../../operate/index.ts";
-import { realFileSystem } from "../../storage/file/index.ts";
+import { resolve } from "node:path";
 import type { Manifest } from "../backup/manifest.ts";
 import { type CliCall, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../cli-failure.ts";
 import { shellWord } from "../shell-quoting.ts";
-import {
-  checkNotShared,
-  checkOwner,
-  giveToOwner,
-  inFolders,
-  listPending,
-  makeFolder,
-  whileLocked,
-  whileUnfinished,
-} from "./data-dir.ts";
-import { listGroupIds, moveAllAside } from "./discard-groups.ts";
+import { checkNotShared } from "./data-dir.ts";
 import { checkFreeSpace, spaceFor } from "./free-space.ts";
 import { findReasonToSkip, IF_EMPTY_MARKER, reportSkipped } from "./if-empty.ts";
-import { type BackupInput, type StagedBackup, stageAll, verifyAll } from "./verify-all.ts";
+import { replaceAll, warnOfOtherGroups } from "./replace-all.ts";
+import { type BackupInput, verifyAll } from "./verify-all.ts";
 
 type Call = Pick<CliCall, "output" | "settings" | "signals">;
 
@@ -45,37 +32,14 @@ export async function restoreAll(
   if (confirmed === undefined) return dryRun(call, { source, onManifest });
 
   const dataDir = resolve(settings.requireDataDir());
-  await checkNotShared(dataDir);
-  // An entry point runs as the service's user, which in many containers is root.
-  if (!ifEmpty) await checkOwner(dataDir);
-  const folder = join(dataDir, RESTORE_FOLDER);
-  const staging = join(folder, "all.groups.part");
-  const replace = async (): Promise<void> => {
-    // A node may have run here before this command got the lock.
-    const reason = ifEmpty ? await findReasonToSkip(settings) : undefined;
-    if (reason !== undefined) return reportSkipped(output, reason);
-    await giveToOwner(dataDir, [folder]);
-    // A killed process may have left one.
-    await files.rm(staging, { recursive: true, force: true });
-    // These are from this command's interrupted run, and the volume may have no space for a second copy.
-    if (ifEmpty) for (const path of listPending(dataDir)) await files.rm(path);
-    await makeFolder(staging);
-    try {
-      const staged = await stageAll(call, { source, onManifest }, dataDir, staging);
-      call.signals.asked.throwIfAborted();
-      const notInBackup = warnOfOtherGroups(call, dataDir, staged.manifest);
-      const swap = async (): Promise<readonly string[]> => {
-        await putInPlace(dataDir, staged);
-        return moveAllAside(dataDir);
-      };
-      const aside = await whileUnfinished(dataDir, "restore", swap, ifEmpty ? IF_EMPTY_MARKER : "");
-      const next = ifEmpty ? "the service restores these groups when it starts" : describeNextSteps(staged.manifest);
-      output.print({ ...staged.manifest, aside, notInBackup }, `${describeBackup(staged.manifest, source)}\n${next}`);
-    } finally {
-      await files.rm(staging, { recursive: true, force: true });
-    }
-  };
-  await inFolders([dataDir, folder], () => whileLocked(dataDir, replace));
+  const condition = { marker: IF_EMPTY_MARKER, findReasonToSkip: () => findReasonToSkip(settings) };
+  const result = await replaceAll(call, { source, onManifest }, dataDir, ifEmpty ? condition : undefined);
+  if ("skipped" in result) reportSkipped(output, result.skipped);
+  else {
+    const { manifest, aside, notInBackup } = result;
+    const next = ifEmpty ? "the service restores these groups when it starts" : describeNextSteps(manifest);
+    output.print({ ...manifest, aside, notInBackup }, `${describeBackup(manifest, source)}\n${next}`);
+  }
   return EXIT.done;
 }
 
@@ -107,34 +71,6 @@ function describeNextSteps({ groups }: Manifest): string {
     `${SHARED_WARNING}: stop their nodes too, but do not use \`--all\` there`,
     `on those nodes, run \`mosaik discard GROUP\` for each of these that they join: ${names}`,
   ].join("\n");
-}
-
-async function putInPlace(dataDir: string, { moves }: StagedBackup): Promise<void> {
-  const real = realFileSystem();
-  const wanted = new Set(moves.map(({ to }) => resolve(to)));
-  // These are from a different backup.
-  for (const path of listPending(dataDir)) if (!wanted.has(path)) await real.rename(path, `${path}.refused`);
-  for (const { from, to } of moves) {
-    await giveToOwner(dataDir, [from]);
-    if (from !== to) await real.rename(from, to);
-  }
-  await real.syncDirectory(join(dataDir, RESTORE_FOLDER));
-}
-
-/** Warns of the groups in the directory that the backup lacks. @returns their ids, because a directory does not record names */
-function warnOfOtherGroups(
-  { output }: Call,
-  dataDir: string,
-  { network, groups, except = [] }: Manifest,
-): readonly string[] {
-  const saved = new Set<string>(groups.map(({ name }) => idOfName(UniqueId.from(network), name)));
-  const others = listGroupIds(dataDir).filter((id) => !saved.has(id));
-  const leftOut = new Set<string>(except.map((name) => idOfName(UniqueId.from(network), name)));
-  for (const id of others.filter((other) => !leftOut.has(other)))
-    output.note(
-      `mosaik: the backup lacks the group with the id ${id}, which starts empty if the service still joins it`,
-    );
-  return others;
 }
 
 export function describeBackup(

@@ -6,15 +6,13 @@ import { checkBackup, RestoreFolder } from "../../operate/index.ts";
 import { realFileSystem } from "../../storage/file/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 import type { Manifest, ManifestGroup } from "../backup/manifest.ts";
-import type { CliCall } from "../cli-command.ts";
 import type { CliFailure } from "../cli-failure.ts";
 import { withProgress } from "../progress.ts";
+import type { RunningCommand } from "../running-command.ts";
 import { withWorkFolder } from "../series/work-folder.ts";
 import { listPending } from "./data-dir.ts";
 import { type BackupEntry, badBackup, readEntries, readFile } from "./entries.ts";
 import { checkFreeSpace, findShortage, spaceFor } from "./free-space.ts";
-
-type Call = Pick<CliCall, "output" | "signals">;
 
 /** A point of a series. */
 export interface RebuiltBackup {
@@ -39,7 +37,7 @@ export interface StagedBackup {
 }
 
 /** Verifies a backup without storing it. The files of an archive can be read only once, so they are only compared with the manifest. */
-export async function verifyAll(call: Call, { source, onManifest }: BackupInput): Promise<Manifest> {
+export async function verifyAll(call: RunningCommand, { source, onManifest }: BackupInput): Promise<Manifest> {
   if (typeof source !== "string") {
     onManifest(source.manifest);
     return verifyRebuilt(call, source);
@@ -58,7 +56,7 @@ export async function verifyAll(call: Call, { source, onManifest }: BackupInput)
 
 /** Copies a backup into the empty folder `staging`, and verifies the copy. @throws `CliFailure` */
 export async function stageAll(
-  call: Call,
+  call: RunningCommand,
   input: BackupInput,
   dataDir: string,
   staging: string,
@@ -98,7 +96,7 @@ export async function stageAll(
 
 /** Rebuilds the files in `staging` itself, so that a large database is written only once. */
 async function stageRebuilt(
-  call: Call,
+  call: RunningCommand,
   backup: RebuiltBackup,
   dataDir: string,
   staging: string,
@@ -114,7 +112,7 @@ async function stageRebuilt(
   return { manifest, moves };
 }
 
-function verifyRebuilt(call: Call, { manifest, writeFiles }: RebuiltBackup): Promise<Manifest> {
+function verifyRebuilt(call: RunningCommand, { manifest, writeFiles }: RebuiltBackup): Promise<Manifest> {
   return withWorkFolder(async (folder) => {
     await folder.reserve(manifest.groups.reduce((sum, { bytes }) => sum + bytes, 0));
     await writeFiles(folder.path);
@@ -145,7 +143,7 @@ function fileOf<File extends { sha256: string }>(group: ManifestGroup, found: Re
 
 /** @param scratch - see `tryRestore`. @throws `CliFailure` */
 async function checkContent(
-  call: Call,
+  call: RunningCommand,
   group: ManifestGroup,
   path: string,
   scratch: string | undefined,

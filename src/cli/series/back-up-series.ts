@@ -11,7 +11,7 @@ import { isBucket, openDestination } from "../destination/open-destination.ts";
 import { countOf, durationMs } from "../settings.ts";
 import { beforeOption, DAY_MS } from "./names.ts";
 import type { SeriesPoint } from "./point.ts";
-import { runRounds } from "./rounds.ts";
+import { runRounds } from "./run-rounds.ts";
 import { SeriesWriter } from "./series-writer.ts";
 
 const DEFAULT_KEEP_DAYS = 7;

@@ -1,0 +1,8 @@
+import type { Output } from "./output.ts";
+
+/** What long work needs of the command that runs it. */
+export interface RunningCommand {
+  readonly output: Output;
+  /** The work stops when `asked` aborts. */
+  readonly signals: { readonly asked: AbortSignal };
+}
