@@ -4,8 +4,8 @@ import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { manifestName, newPointId, pagesName, startMsOf } from "../src/cli/series/names.ts";
-import { decodePoint, encodePoint, type SeriesPoint } from "../src/cli/series/point.ts";
+import { manifestName, newPointId, pagesName, startMsOf } from "../src/backup/series/names.ts";
+import { decodePoint, encodePoint, type SeriesPoint } from "../src/backup/series/point.ts";
 import { linesOf } from "../test/support/children.ts";
 import { Child } from "../test/support/launcher.ts";
 import { isChosen, median, type Plan, type Row, rowOf, WrongResult } from "./harness.ts";

@@ -15,6 +15,7 @@ export const UNTIMED = UNTIMED_BATCHES.map(pathsOf);
 
 /** The folders of test/features that test a folder of the source with a different name. */
 const FEATURES = {
+  "src/backup": ["cli", "operate"],
   "src/client": ["parity"],
   "src/collections/queue": ["queues"],
   "src/collections/remote": ["client", "gateway", "parity"],
@@ -24,6 +25,7 @@ const FEATURES = {
   "src/raft": ["groups"],
   "src/relay": ["transport"],
   "src/sqlite-thread": ["sqlite"],
+  "src/terminal": ["cli"],
   "src/tickets": ["access"],
 };
 

@@ -1,6 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { realEnv, type Timer } from "../env/index.ts";
-import { type CliCall, EXIT } from "./cli-command.ts";
+import { EXIT } from "../terminal/index.ts";
+import type { CliCall } from "./cli-command.ts";
 import {
   BEAT_MS,
   EXIT_CANNOT_START,

@@ -4,7 +4,7 @@
  * that help and completion start quickly.
  */
 import { whenAborted } from "../env/index.ts";
-import { EXIT } from "./cli-command.ts";
+import { EXIT } from "../terminal/index.ts";
 import { main } from "./main.ts";
 import { GUARD, runGuard } from "./process-guard.ts";
 import { EndSignals, isBrokenPipe } from "./signals.ts";

@@ -1,8 +1,8 @@
 import type { Logger } from "../index.ts";
 import type { OpenSurvey } from "../inspection/index.ts";
 import { HOW_TO_SHOW, tagsOf, ticketSources } from "../settings/index.ts";
+import type { Output } from "../terminal/index.ts";
 import type { CliCall } from "./cli-command.ts";
-import type { Output } from "./output.ts";
 import { searchNodes } from "./search-nodes.ts";
 
 export interface CommandSurvey extends OpenSurvey {

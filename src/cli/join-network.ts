@@ -2,8 +2,8 @@ import { diagnosisOf, LIMITS, realEnv, type Timer, tryWithin } from "../env/inde
 import type { Network, NetworkOptions } from "../index.ts";
 import type { NodeSearch } from "../inspection/index.ts";
 import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
-import { type CliCall, EXIT } from "./cli-command.ts";
-import { CliFailure, wrongUsage } from "./cli-failure.ts";
+import { CliFailure, EXIT, wrongUsage } from "../terminal/index.ts";
+import type { CliCall } from "./cli-command.ts";
 import { adviceIfRefused } from "./inspect-network.ts";
 import { searchNodes, sourcesOf } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";

@@ -1,7 +1,7 @@
 /** An argument is text, but `7`, `"7"` and `7n` are three different keys. */
 import type { Key } from "../index.ts";
+import { type CliFailure, wrongUsage } from "../terminal/index.ts";
 import { exactNumber } from "../typed-json/index.ts";
-import { type CliFailure, wrongUsage } from "./cli-failure.ts";
 
 export const KEY_TYPE_OPTION = { type: "string", value: "TYPE", help: "KEY is a string, number or bigint" } as const;
 

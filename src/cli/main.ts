@@ -1,10 +1,9 @@
 import { nearestName, VERSION } from "../env/index.ts";
 import type { Variables } from "../settings/index.ts";
-import { type CliCommand, EXIT } from "./cli-command.ts";
-import { CliFailure, failureOf, wrongUsage } from "./cli-failure.ts";
+import { CliFailure, EXIT, failureOf, Output, type TextWriter, wrongUsage } from "../terminal/index.ts";
+import type { CliCommand } from "./cli-command.ts";
 import { COMMANDS, SECTIONS } from "./commands/index.ts";
 import { helpText, overviewText } from "./help.ts";
-import { Output, type TextWriter } from "./output.ts";
 import { ownArguments, parseCall, refuseSecrets } from "./parse-arguments.ts";
 import { endSearch } from "./search-nodes.ts";
 import { Settings } from "./settings.ts";

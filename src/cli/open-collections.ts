@@ -1,8 +1,8 @@
 import { realEnv, tryWithin } from "../env/index.ts";
 import type { Codec, CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
-import { type CliCall, EXIT } from "./cli-command.ts";
-import { CliFailure, databaseFailure } from "./cli-failure.ts";
+import { CliFailure, databaseFailure, EXIT } from "../terminal/index.ts";
+import type { CliCall } from "./cli-command.ts";
 import { inspectNetwork } from "./inspect-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

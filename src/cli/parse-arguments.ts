@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { nearestName } from "../env/index.ts";
-import { type CliCommand, type CliOptions, EXIT } from "./cli-command.ts";
-import { CliFailure, wrongUsage } from "./cli-failure.ts";
+import { CliFailure, EXIT, wrongUsage } from "../terminal/index.ts";
+import type { CliCommand, CliOptions } from "./cli-command.ts";
 import { JSON_OPTION, NETWORK_OPTIONS } from "./settings.ts";
 
 export interface Parsed {

@@ -3,8 +3,8 @@ import { orAborted, realEnv, silentLogger, tryWithin, withTimeout } from "../env
 import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
 import { type ListedRecord, startSearch } from "../rendezvous/dht/index.ts";
 import { keyOf, loadRealSearch, type SearchOptions } from "../rendezvous/index.ts";
+import { wrongUsage } from "../terminal/index.ts";
 import { provesIdAt, tlsTransport } from "../transport/index.ts";
-import { wrongUsage } from "./cli-failure.ts";
 import { DHT_TIMEOUT_MS } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";
 

@@ -1,7 +1,7 @@
 import { isError } from "../env/index.ts";
 import type { BootstrapSources, NodeSearch } from "../inspection/index.ts";
+import { wrongUsage } from "../terminal/index.ts";
 import type { CliCall } from "./cli-command.ts";
-import { wrongUsage } from "./cli-failure.ts";
 import type { Settings } from "./settings.ts";
 
 /** A lookup in the public DHT passes many nodes that are gone, and takes much longer than a connection. */

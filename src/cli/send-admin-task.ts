@@ -1,6 +1,6 @@
 import type { OperatorRequest } from "../operate/index.ts";
-import { type CliCall, EXIT } from "./cli-command.ts";
-import { CliFailure } from "./cli-failure.ts";
+import { CliFailure, EXIT } from "../terminal/index.ts";
+import type { CliCall } from "./cli-command.ts";
 
 /** Tasks whose outcome matters after an error. */
 const CHANGES: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "leave", "recover", "remove", "write-sql"]);

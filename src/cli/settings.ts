@@ -1,7 +1,6 @@
 import { NodeSettings, type Variables } from "../settings/index.ts";
+import { shellOptions, wrongUsage } from "../terminal/index.ts";
 import type { CliOptions } from "./cli-command.ts";
-import { wrongUsage } from "./cli-failure.ts";
-import { shellOptions } from "./shell-quoting.ts";
 
 /** The options of every command that looks for peers. */
 export const NETWORK_OPTIONS = {

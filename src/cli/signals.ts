@@ -1,5 +1,5 @@
 import { constants } from "node:os";
-import { EXIT } from "./cli-command.ts";
+import { EXIT } from "../terminal/index.ts";
 
 /** Ctrl-Break on Windows corresponds to Ctrl-\ elsewhere. */
 const QUIT = "SIGBREAK" in constants.signals ? "SIGBREAK" : "SIGQUIT";

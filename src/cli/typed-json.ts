@@ -2,8 +2,9 @@
  * Values as people type and read them. Plain JSON cannot express every value that a service stores, so `--typed` writes the others as objects with one
  * tag, such as `{"$bigint": "5"}`. What a command prints with `--typed`, another reads back as the same value.
  */
+
+import { wrongUsage } from "../terminal/index.ts";
 import { hasInexactNumber, untagged } from "../typed-json/index.ts";
-import { wrongUsage } from "./cli-failure.ts";
 
 export const TYPED_OPTION = { type: "boolean", help: 'JSON with type tags, such as {"$bigint": "5"}' } as const;
 

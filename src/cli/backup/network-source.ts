@@ -1,13 +1,11 @@
+import type { BackupSource, ExceptedGroups } from "../../backup/index.ts";
+import { ignoreClosed, warnOfClosedGroups } from "../../backup/index.ts";
 import { LIMITS, realEnv } from "../../env/index.ts";
 import type { BackupNode, ReadError } from "../../inspection/index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import { readFailureOf } from "../commands/get.ts";
 import { inspectNetwork } from "../inspect-network.ts";
-import type { ExceptedGroups } from "./excepted-groups.ts";
-import { ignoreClosed } from "./group-failure.ts";
-import { warnOfClosedGroups } from "./report.ts";
-import type { BackupSource } from "./source.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 3_000;

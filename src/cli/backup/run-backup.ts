@@ -1,24 +1,38 @@
 /** `mosaik backup`. */
+
+import type { BackupSource } from "../../backup/index.ts";
+import {
+  checkDestination,
+  ExceptedGroups,
+  followLinks,
+  isUrl,
+  quoted,
+  reportComplete,
+  reportStored,
+  rotate,
+  UnjoinedWarning,
+  type WrittenBytes,
+  warnOfMissingWrites,
+  writeAll,
+  writeFolder,
+  writeWholeFile,
+} from "../../backup/index.ts";
 import { orAborted } from "../../env/index.ts";
-import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../atomic-file.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import {
+  CliFailure,
+  EXIT,
+  isPipe,
+  isStandardOutput,
+  openToWrite,
+  withProgress,
+  wrongUsage,
+} from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import type { BackupCall } from "../commands/backup.ts";
-import { checkDestination } from "../destination/check-destination.ts";
-import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
-import { withProgress } from "../progress.ts";
-import { backUpSeries } from "../series/back-up-series.ts";
-import { isUrl } from "../series/names.ts";
 import { isBrokenPipe } from "../signals.ts";
-import { ExceptedGroups } from "./excepted-groups.ts";
+import { backUpSeries } from "./back-up-series.ts";
 import { localSource } from "./local-source.ts";
-import { quoted } from "./manifest.ts";
 import { withNetworkSource } from "./network-source.ts";
-import { reportComplete, reportStored, warnOfMissingWrites } from "./report.ts";
-import { rotate } from "./rotation.ts";
-import type { BackupSource } from "./source.ts";
-import { UnjoinedWarning } from "./unjoined-warning.ts";
-import { writeFolder } from "./write-folder.ts";
 
 const NO_NODE =
   "no node specified: pass `--data-dir DIR` or set MOSAIK_DATA_DIR. To use the network, pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP";

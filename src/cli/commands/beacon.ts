@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, wrongUsage } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { LISTEN_OPTIONS } from "../settings.ts";
 

@@ -1,10 +1,18 @@
 import { LIMITS, MosaikError } from "../../env/index.ts";
+import {
+  CliFailure,
+  EXIT,
+  fromUtf16,
+  hasPipedInput,
+  isStandardInput,
+  jsonText,
+  readPipe,
+  utf8Text,
+  wrongUsage,
+} from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
-import { jsonText } from "../output.ts";
-import { fromUtf16, hasPipedInput, isStandardInput, readPipe, utf8Text } from "../pipes.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 
 /** JSON takes more bytes than the encoded request, whose size the library checks. */

@@ -1,7 +1,6 @@
-import { type CliCommand, defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, shellQuoted, wrongUsage } from "../../terminal/index.ts";
+import { type CliCommand, defineCommand } from "../cli-command.ts";
 import { optionsOf } from "../parse-arguments.ts";
-import { shellQuoted } from "../shell-quoting.ts";
 
 /** @param commands - a function, because the list includes this command */
 export function completionFor(commands: () => readonly CliCommand[]): CliCommand {

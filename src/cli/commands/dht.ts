@@ -1,5 +1,5 @@
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { lengthOf, table } from "./status-text.ts";
 
 export const dht = defineCommand({

@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, wrongUsage } from "../../terminal/index.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 
 export const discard = defineCommand({
@@ -32,7 +32,7 @@ Exit codes: 0 done or already discarded, 1 rejected, 2 no terminal and no \`--ye
     if (group === undefined) throw wrongUsage("GROUP is missing: mosaik discard GROUP, or mosaik discard --all");
     if (values.yes !== undefined && values.yes !== group)
       throw wrongUsage("`--yes` does not match GROUP: nothing was changed");
-    const { discardGroup, findFolders } = await import("../restore/discard-groups.ts");
+    const { discardGroup, findFolders } = await import("../../backup/index.ts");
     const dataDir = resolve(settings.requireDataDir());
     if (values.yes === undefined) {
       const { folders } = await findFolders(dataDir, settings.requireNetwork(), group);
@@ -52,7 +52,7 @@ async function discardEverything(
   { output, settings }: Pick<CliCall, "output" | "settings">,
   confirmed: string | undefined,
 ): Promise<number> {
-  const { discardAll, findAllFolders } = await import("../restore/discard-groups.ts");
+  const { discardAll, findAllFolders } = await import("../../backup/index.ts");
   const dataDir = resolve(settings.requireDataDir());
   const none = `${dataDir} has no groups`;
   if (confirmed === undefined) {

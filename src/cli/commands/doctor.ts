@@ -1,6 +1,6 @@
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { EXIT, oneLine } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
-import { oneLine } from "../output.ts";
 import { type Check, diskChecks, lockChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

@@ -2,12 +2,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../index.ts";
 import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue } from "../../inspection/index.ts";
 import { HOW_TO_SHOW } from "../../settings/index.ts";
+import { CliFailure, databaseFailure, EXIT, jsonText, oneLine, wrongUsage } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, databaseFailure, wrongUsage } from "../cli-failure.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { KEY_TYPE_OPTION, possibleKeys, unclearKey } from "../key-arguments.ts";
-import { jsonText, oneLine } from "../output.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

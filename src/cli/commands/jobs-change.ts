@@ -1,6 +1,6 @@
 import type { Queue } from "../../index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, failureOf } from "../cli-failure.ts";
+import { CliFailure, EXIT, failureOf } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
 

@@ -1,9 +1,8 @@
 import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
+import { CliFailure, EXIT, jsonText, oneLine, wrongUsage } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import type { CliCall } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
-import { jsonText, oneLine } from "../output.ts";
 import { readFailureOf } from "./get.ts";
 import type { JobsOptions } from "./jobs.ts";
 import { JOB_COLUMNS, lengthOf, queueTable, table } from "./status-text.ts";

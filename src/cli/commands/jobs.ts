@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
 import { durationMs } from "../settings.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
 import { changeJobs } from "./jobs-change.ts";

@@ -1,5 +1,6 @@
 import type { VoterReport } from "../../operate/index.ts";
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { EXIT } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { operateGroup } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
 

@@ -1,6 +1,6 @@
 import type { Network } from "../../index.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
 import type { ProgramEnd } from "../process-guard.ts";

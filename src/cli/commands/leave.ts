@@ -1,10 +1,8 @@
 import type { LeavePlan } from "../../operate/index.ts";
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
-import { oneLine } from "../output.ts";
+import { EXIT, oneLine, shellOptions, shellWord, wrongUsage } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { operateGroup } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
-import { shellOptions, shellWord } from "../shell-quoting.ts";
 import { nameOf } from "./voter-text.ts";
 
 const NO_GROUPS = "This node is not a member of any group.";

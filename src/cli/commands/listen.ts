@@ -1,8 +1,8 @@
 import type { Consumer, Network } from "../../index.ts";
+import { EXIT, jsonText } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
-import { jsonText } from "../output.ts";
 import { countOf } from "../settings.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 

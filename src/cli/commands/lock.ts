@@ -1,7 +1,7 @@
 import { realEnv, tryWithin } from "../../env/index.ts";
 import type { Key, Lease, Network } from "../../index.ts";
+import { CliFailure } from "../../terminal/index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
 import { KEY_TYPE_OPTION, possibleKeys } from "../key-arguments.ts";

@@ -1,6 +1,6 @@
 import type { ChosenMember } from "../../inspection/index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { readFailureOf } from "./get.ts";
 

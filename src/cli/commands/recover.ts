@@ -1,10 +1,9 @@
 import { realEnv } from "../../env/index.ts";
 import type { RecoveryPlan, VoterReport } from "../../operate/index.ts";
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, shellOptions, shellWord, wrongUsage } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { operateGroup } from "../send-admin-task.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
-import { shellOptions, shellWord } from "../shell-quoting.ts";
 import { recoverInMemory } from "./recover-in-memory.ts";
 import { nameOf, silenceOf } from "./voter-text.ts";
 

@@ -1,10 +1,9 @@
 import { realEnv } from "../../env/index.ts";
 import type { RemovalPlan, VoterReport } from "../../operate/index.ts";
-import { defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, shellOptions, shellWord, wrongUsage } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { operateGroup } from "../send-admin-task.ts";
 import { OPERATOR_OPTIONS } from "../settings.ts";
-import { shellOptions, shellWord } from "../shell-quoting.ts";
 import { nameOf, silenceOf } from "./voter-text.ts";
 
 export const remove = defineCommand({

@@ -1,6 +1,5 @@
+import { isStandardInput, wrongUsage } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
-import { isStandardInput } from "../pipes.ts";
 import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 
 const USAGE = "mosaik restore GROUP FILE, or mosaik restore --all FOLDER";
@@ -51,7 +50,7 @@ Exit codes: 0 done, 1 rejected, 2 --yes is needed and there is no terminal.`,
         throw wrongUsage(
           "`--from-group` and `--accept-data-loss` apply to one group, so they cannot be used with `--all`",
         );
-      const { restoreFrom } = await import("../series/restore-series.ts");
+      const { restoreFrom } = await import("../restore/restore-series.ts");
       return restoreFrom(call, { source: file, yes, before, into, ifEmpty });
     }
     const [group = ""] = call.arguments;

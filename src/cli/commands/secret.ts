@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { EXIT } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 
 const SECRET_BYTES = 32;
 

@@ -1,10 +1,9 @@
 import { createInterface } from "node:readline";
 import { realEnv, SHUTDOWN, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, EXIT, fromUtf16, isStandardInput, utf8Text, wrongUsage } from "../../terminal/index.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
-import { fromUtf16, isStandardInput, utf8Text } from "../pipes.ts";
 import { durationMs } from "../settings.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 

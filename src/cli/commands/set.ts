@@ -1,7 +1,7 @@
 import type { Key, ReplicatedMap } from "../../index.ts";
+import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
 import { bytesOf } from "../../typed-json/index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { KEY_TYPE_OPTION, keyIn, knownKey, possibleKeys } from "../key-arguments.ts";
 import { AS_IS, type CollectionUse, checkUse, openCollections } from "../open-collections.ts";

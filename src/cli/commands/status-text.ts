@@ -9,7 +9,7 @@ import type {
   ServiceSummary,
   StreamSummary,
 } from "../../inspection/index.ts";
-import { oneLine } from "../output.ts";
+import { oneLine } from "../../terminal/index.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
 
 /** Longer lines wrap, with an indent. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus, Survey } from "../../inspection/index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { readGroupSecrets } from "../group-secrets.ts";
 import { type CommandSurvey, inspectNetwork } from "../inspect-network.ts";
 import { statusText } from "./status-text.ts";

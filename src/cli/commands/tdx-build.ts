@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { buildImage, type ImageOptions } from "../../tdx/index.ts";
-import { EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { EXIT, wrongUsage } from "../../terminal/index.ts";
 import type { TdxCall } from "./tdx.ts";
 
 const PATHS = ["app", "kernel", "modules", "firmware", "busybox", "out", "node"];

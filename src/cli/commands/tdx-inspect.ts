@@ -2,10 +2,7 @@ import { createReadStream } from "node:fs";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import { type Collateral, type ParsedQuote, parseQuote, verifyQuote } from "../../tdx/quote/index.ts";
-import { EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
-import { oneLine } from "../output.ts";
-import { isPipe, readPipe } from "../pipes.ts";
+import { CliFailure, EXIT, isPipe, oneLine, readPipe, wrongUsage } from "../../terminal/index.ts";
 import type { TdxCall } from "./tdx.ts";
 
 /** The guest attributes that affect the verdict, by their bits in TDATTRIBUTES. */

@@ -1,5 +1,5 @@
+import { wrongUsage } from "../../terminal/index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
 
 const OPTIONS = {
   collateral: { type: "string", value: "SOURCE", help: "inspect: verify with this PCCS URL or JSON file" },

@@ -5,8 +5,7 @@ import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.t
 import { problemWithTokenText, savedToken } from "../../identity/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
-import { EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
 import type { Settings } from "../settings.ts";
 
 const PEER_ID = /^[0-9a-f]{64}$/;

@@ -1,9 +1,8 @@
 import { generateKeyPairSync } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { claimsOf, readKey, ticketValidators, withSettingNames } from "../../settings/index.ts";
-import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
-import { jsonText, oneLine } from "../output.ts";
+import { CliFailure, EXIT, jsonText, oneLine, wrongUsage } from "../../terminal/index.ts";
+import { type CliCall, defineCommand } from "../cli-command.ts";
 import { durationMs } from "../settings.ts";
 import { checkPeerId, type HeldTickets, ownTickets, tokenIn, verdictOn } from "./ticket-checks.ts";
 

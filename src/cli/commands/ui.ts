@@ -1,4 +1,5 @@
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { EXIT } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { readGroupSecrets } from "../group-secrets.ts";
 import { inspectNetwork } from "../inspect-network.ts";
 import { countOf } from "../settings.ts";

@@ -1,4 +1,5 @@
-import { defineCommand, EXIT } from "../cli-command.ts";
+import { EXIT } from "../../terminal/index.ts";
+import { defineCommand } from "../cli-command.ts";
 import { asMember, DEFAULT_EXPECT, MEMBER_OPTIONS, untilStopped } from "../run-member.ts";
 
 /** The smallest `maxBytes` among the voters applies, so a voter that does not know the application's value must not set one that matters. */

@@ -1,13 +1,12 @@
 /** Decides from the data directory and MOSAIK_EXPECT whether `mosaik restore --if-empty` has anything to do. */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { checkNotShared, listGroupIds, listPending, namesIn } from "../../backup/index.ts";
 import { checkFinished, UNFINISHED } from "../../operate/index.ts";
 import { realFileSystem } from "../../storage/file/index.ts";
-import { wrongUsage } from "../cli-failure.ts";
-import type { Output } from "../output.ts";
+import type { Output } from "../../terminal/index.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 import type { Settings } from "../settings.ts";
-import { checkNotShared, listPending, namesIn } from "./data-dir.ts";
-import { listGroupIds } from "./discard-groups.ts";
 
 /** The content of the marker of an unfinished restore. An operator's restore leaves it empty, and may have chosen a different backup. */
 export const IF_EMPTY_MARKER = "--if-empty\n";

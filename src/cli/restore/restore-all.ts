@@ -1,14 +1,18 @@
 /** `mosaik restore --all`: replaces all groups of a stopped node with those of a backup. */
 import { resolve } from "node:path";
-import type { Manifest } from "../backup/manifest.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
-import { shellWord } from "../shell-quoting.ts";
-import { checkNotShared } from "./data-dir.ts";
-import { checkFreeSpace, spaceFor } from "./free-space.ts";
+import type { Manifest } from "../../backup/index.ts";
+import {
+  type BackupInput,
+  checkFreeSpace,
+  checkNotShared,
+  replaceAll,
+  spaceFor,
+  verifyAll,
+  warnOfOtherGroups,
+} from "../../backup/index.ts";
+import { EXIT, shellWord, wrongUsage } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import { findReasonToSkip, IF_EMPTY_MARKER, reportSkipped } from "./if-empty.ts";
-import { replaceAll, warnOfOtherGroups } from "./replace-all.ts";
-import { type BackupInput, verifyAll } from "./verify-all.ts";
 
 type Call = Pick<CliCall, "output" | "settings" | "signals">;
 

@@ -1,10 +1,10 @@
 /** `mosaik restore GROUP FILE`. */
 import { resolve } from "node:path";
+import { type GroupRestore, placeBackup } from "../../backup/index.ts";
 import type { FoundGroup } from "../../operate/index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import { operateGroup } from "../send-admin-task.ts";
-import { type GroupRestore, placeBackup } from "./place-backup.ts";
 
 /** @returns the exit code */
 export async function restoreGroup(

@@ -4,9 +4,8 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { LIMITS } from "../../env/index.ts";
 import { closeServer } from "../../http/index.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
 import { formatAddress } from "../../transport/index.ts";
-import { EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
 import type { HttpEndpoint } from "./serve-settings.ts";
 
 /** The time for the TLS handshake, for the headers, and for each 2 MiB of the body. */

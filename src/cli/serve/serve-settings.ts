@@ -15,9 +15,9 @@ import {
   defineQueue,
   defineSet,
 } from "../../index.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 import { type HostAndPort, isLoopback, parseAddress } from "../../transport/index.ts";
 import type { CliValues } from "../cli-command.ts";
-import { wrongUsage } from "../cli-failure.ts";
 import type { ServeOptions } from "../commands/serve.ts";
 import { SUSPECT_NAME, SUSPECT_NAME_TEXT } from "../run-member.ts";
 import { countOf, durationMs, type Settings } from "../settings.ts";

@@ -1,7 +1,7 @@
 /** A connection to a database, as a client of libsql's protocol: through a node's operator socket, or through a gateway. */
 import { LIMITS, withAnySignal } from "../../env/index.ts";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import type { SqlOptions } from "../commands/sql.ts";
 import { operateNode } from "../send-admin-task.ts";
 import { tokensOf } from "../serve/serve-settings.ts";

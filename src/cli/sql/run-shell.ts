@@ -1,9 +1,8 @@
 /** Runs `mosaik sql`: a script, or a prompt. */
 import { createInterface, type Interface } from "node:readline";
-import { type CliCall, EXIT } from "../cli-command.ts";
-import { CliFailure, wrongUsage } from "../cli-failure.ts";
+import { CliFailure, EXIT, oneLine, wrongUsage } from "../../terminal/index.ts";
+import type { CliCall } from "../cli-command.ts";
 import type { SqlOptions } from "../commands/sql.ts";
-import { oneLine } from "../output.ts";
 import { RemoteConnection } from "./remote-connection.ts";
 import { Shell } from "./shell.ts";
 import { entriesOf, readScript, splitInput } from "./shell-input.ts";

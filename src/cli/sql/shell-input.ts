@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { orAborted } from "../../env/index.ts";
 import { endsInComment, splitScript } from "../../sqlite/text/index.ts";
-import { wrongUsage } from "../cli-failure.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 
 const DOT_LINE = /^([ \t]*\.[a-z].*)$/im;
 

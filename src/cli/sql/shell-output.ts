@@ -1,5 +1,5 @@
 /** Prints the results of `mosaik sql`. */
-import { type Output, oneLine, plainText } from "../output.ts";
+import { type Output, oneLine, plainText } from "../../terminal/index.ts";
 import type { SqlAnswer, SqlValue } from "./remote-connection.ts";
 
 /** A longer value is shown whole, but does not widen its column. */

@@ -1,5 +1,5 @@
 /** Runs statements, and the dot commands that `mosaik sql` shares with `sqlite3`. */
-import { wrongUsage } from "../cli-failure.ts";
+import { wrongUsage } from "../../terminal/index.ts";
 import type { RemoteConnection } from "./remote-connection.ts";
 import { entriesOf, readScript } from "./shell-input.ts";
 import type { ShellAnswer } from "./shell-output.ts";

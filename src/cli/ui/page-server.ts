@@ -2,9 +2,7 @@ import { randomBytes, timingSafeEqual } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { orAborted } from "../../env/index.ts";
-import { EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
-import { jsonText } from "../output.ts";
+import { CliFailure, EXIT, jsonText } from "../../terminal/index.ts";
 import type { DashboardData } from "./dashboard-data.ts";
 import { securityPolicyOf } from "./read-page-file.ts";
 

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { EXIT } from "../cli-command.ts";
-import { CliFailure } from "../cli-failure.ts";
+import { CliFailure, EXIT } from "../../terminal/index.ts";
 
 /** Next to the built command, or in a checkout's `dist/`. `scripts/build-page.mjs` writes it. */
 const PLACES = ["./ui.html", "../../../dist/ui.html"];

@@ -1,10 +1,10 @@
 // `mosaik set` and `mosaik delete` write to the maps of a service.
 import { deepEqual, equal, match } from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { EXIT } from "../../../src/cli/cli-command.ts";
-import { failureOf } from "../../../src/cli/cli-failure.ts";
 import { mosaikError } from "../../../src/env/index.ts";
 import { defineList, defineMap, Network } from "../../../src/index.ts";
+import { failureOf } from "../../../src/terminal/cli-failure.ts";
+import { EXIT } from "../../../src/terminal/exit-codes.ts";
 import { runMain } from "./in-process.ts";
 
 const SECRET = "a secret of this test only";

@@ -3,7 +3,7 @@ import fs from "node:fs";
 import os from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeWholeFile } from "../../../src/cli/atomic-file.ts";
+import { writeWholeFile } from "../../../src/backup/atomic-file.ts";
 import { pretendPlatform, replaceBuiltin } from "../../support/other-systems.ts";
 
 test("Windows: a backup is written although `stat` and `fstat` report different devices", async (t) => {

@@ -3,11 +3,11 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import { keyIn, possibleKeys } from "../../../src/cli/key-arguments.ts";
-import { jsonText, Output } from "../../../src/cli/output.ts";
-import { withProgress } from "../../../src/cli/progress.ts";
 import { durationMs } from "../../../src/cli/settings.ts";
 import { parseValue } from "../../../src/cli/typed-json.ts";
 import type { Key } from "../../../src/index.ts";
+import { jsonText, Output } from "../../../src/terminal/output.ts";
+import { withProgress } from "../../../src/terminal/progress.ts";
 import { tagged } from "../../../src/typed-json/index.ts";
 
 describe("a value", () => {

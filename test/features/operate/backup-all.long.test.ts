@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseManifest } from "../../../src/cli/backup/manifest.ts";
+import { parseManifest } from "../../../src/backup/save/manifest.ts";
 import { defineList, defineQueue, Network } from "../../../src/index.ts";
 import { defineDatabase, openDatabase, openOutbox } from "../../../src/sqlite/index.ts";
 import { mosaik } from "../cli/mosaik.ts";

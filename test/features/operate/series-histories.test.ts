@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { DAY_MS, pagesName } from "../../../src/cli/series/names.ts";
+import { DAY_MS, pagesName } from "../../../src/backup/series/names.ts";
 import { encodeIncarnation } from "../../../src/groups/log/start-positions.ts";
 import { Shop } from "./series-shop.ts";
 

@@ -2,11 +2,11 @@
 import { equal, ok } from "node:assert/strict";
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { BackupSource } from "../../../src/cli/backup/source.ts";
-import type { Destination } from "../../../src/cli/destination/destination.ts";
-import { openDestination } from "../../../src/cli/destination/open-destination.ts";
-import type { SeriesPoint } from "../../../src/cli/series/point.ts";
-import { SeriesWriter } from "../../../src/cli/series/series-writer.ts";
+import type { Destination } from "../../../src/backup/destination/destination.ts";
+import { openDestination } from "../../../src/backup/destination/open-destination.ts";
+import type { BackupSource } from "../../../src/backup/save/source.ts";
+import type { SeriesPoint } from "../../../src/backup/series/point.ts";
+import { SeriesWriter } from "../../../src/backup/series/series-writer.ts";
 import { run } from "./series-kit.ts";
 
 /** A service with the database `orders`, whose outbox feeds `jobs`. */

@@ -1,6 +1,6 @@
 /** Runs the core of `mosaik backup --all` against a simulated node. */
-import { saveGroups } from "../../../src/cli/backup/save-groups.ts";
-import type { BackupSource } from "../../../src/cli/backup/source.ts";
+import { saveGroups } from "../../../src/backup/save/save-groups.ts";
+import type { BackupSource } from "../../../src/backup/save/source.ts";
 import type { GroupRegistry, JoinedMember } from "../../../src/groups/index.ts";
 import { internalsOf } from "../../../src/network/index.ts";
 import {

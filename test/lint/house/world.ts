@@ -168,24 +168,24 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/network\/(open-node|worker-slots)\.ts$/, names: names("node:fs node:fs/promises node:path") },
   // A command line is not part of the library that it runs.
   {
-    path: /^(src\/cli\/.*|test\/sim\/random\/(main|processes))\.ts$/,
+    path: /^(src\/(cli|backup|terminal)\/.*|test\/sim\/random\/(main|processes))\.ts$/,
     names: names("process performance node:process node:fs node:path"),
   },
   { path: /^test\/sim\/random\/processes\.ts$/, names: names("node:child_process node:os") },
   {
-    path: /^src\/cli\//,
+    path: /^src\/(cli|backup|terminal)\//,
     names: names(
       "AbortSignal Date setImmediate setTimeout clearTimeout setInterval clearInterval node:child_process node:crypto node:os node:readline node:timers/promises",
     ),
   },
   // A `Socket` wraps the descriptor of a pipe, and connects to nothing.
-  { path: /^src\/cli\/pipes\.ts$/, names: names("node:net node:stream") },
-  { path: /^src\/cli\/restore\/entries\.ts$/, names: names("modern-tar") },
+  { path: /^src\/terminal\/pipes\.ts$/, names: names("node:net node:stream") },
+  { path: /^src\/backup\/restore\/entries\.ts$/, names: names("modern-tar") },
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },
   // Backups in an S3 bucket.
-  { path: /^src\/cli\/destination\/bucket-request\.ts$/, names: names("node:http node:https aws4fetch") },
+  { path: /^src\/backup\/destination\/bucket-request\.ts$/, names: names("node:http node:https aws4fetch") },
   // The server of `mosaik serve`.
   { path: /^src\/cli\/serve\//, names: names("node:http node:https node:net") },
   // `STORAGE_CONFORMANCE`, which only a test runner runs.

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { parseManifest } from "../../../src/cli/backup/manifest.ts";
+import { parseManifest } from "../../../src/backup/save/manifest.ts";
 import { run } from "../../features/operate/series-kit.ts";
 import { withFolder, withNode } from "../0.7.0/folders.ts";
 import { recording, withoutAdditions } from "../recordings.ts";

@@ -1,5 +1,5 @@
 // One sample of each message that 0.9.0 added or extended.
-import { branchOf, newPointId } from "../../../src/cli/series/names.ts";
+import { branchOf, newPointId } from "../../../src/backup/series/names.ts";
 import { decodeEntry, encodeEntry } from "../../../src/discovery/catalog/entry.ts";
 import type { PeerEntry } from "../../../src/discovery/catalog/index.ts";
 import { commandNameOf, signatureWith } from "../../../src/groups/machine/emits-option.ts";

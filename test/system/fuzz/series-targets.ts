@@ -1,5 +1,5 @@
-import { PAGE_BYTES, PageDecoder, PageEncoder } from "../../../src/cli/series/pages.ts";
-import { decodePoint, encodePoint, type PointContent, SeriesDamage } from "../../../src/cli/series/point.ts";
+import { PAGE_BYTES, PageDecoder, PageEncoder } from "../../../src/backup/series/pages.ts";
+import { decodePoint, encodePoint, type PointContent, SeriesDamage } from "../../../src/backup/series/point.ts";
 import type { FuzzTarget } from "./target.ts";
 
 const BASE_ID = "2027-01-05T14-00-00.000Z-00000000-00000000";

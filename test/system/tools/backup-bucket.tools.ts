@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import type { Destination } from "../../../src/cli/destination/destination.ts";
-import { openDestination } from "../../../src/cli/destination/open-destination.ts";
+import type { Destination } from "../../../src/backup/destination/destination.ts";
+import { openDestination } from "../../../src/backup/destination/open-destination.ts";
 import { S3Server } from "./s3-server.ts";
 
 describe("a bucket of rclone", () => {

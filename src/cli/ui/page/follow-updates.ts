@@ -1,4 +1,4 @@
-import { oneLine } from "../../output.ts";
+import { oneLine } from "../../../terminal/output.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 
 /** What the page shows. */

@@ -1,5 +1,5 @@
+import { shellWord } from "../../../terminal/shell-quoting.ts";
 import { lengthOf } from "../../commands/status-text.ts";
-import { shellWord } from "../../shell-quoting.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { Command, Sentence, Sign, useFirst } from "./parts.tsx";
 

@@ -1,0 +1,21 @@
+/**
+ * What a command reads, prints and exits with. The backup engine reports through it too, because its failures and progress are the command's.
+ *
+ * It does not load the library, so that a command starts quickly.
+ */
+export { CliFailure, databaseFailure, failureOf, wrongUsage } from "./cli-failure.ts";
+export { EXIT } from "./exit-codes.ts";
+export { jsonText, Output, oneLine, plainText, type TextWriter } from "./output.ts";
+export {
+  fromUtf16,
+  hasPipedInput,
+  isPipe,
+  isStandardInput,
+  isStandardOutput,
+  openToWrite,
+  readPipe,
+  utf8Text,
+} from "./pipes.ts";
+export { withProgress } from "./progress.ts";
+export type { RunningCommand } from "./running-command.ts";
+export { shellOptions, shellQuoted, shellWord } from "./shell-quoting.ts";
