@@ -5,7 +5,7 @@ import type { Link } from "../wire/index.ts";
 /** A peer accepts 128 handshakes at a time from one address, and drops the others. */
 const DIALS_MAX = 64;
 /** A 0.1.0 peer accepts 512 connections from one address. Groups and discovery need some of them. */
-const RELEASED_LINKS_MAX = 448;
+const LEGACY_LINKS_MAX = 448;
 
 type DialledLink = Pick<Link, "remoteSections" | "closed">;
 
@@ -13,9 +13,9 @@ type DialledLink = Pick<Link, "remoteSections" | "closed">;
 class PeerConnections {
   links = 0;
   /** Whether the peer runs 0.1.0, whose hellos have no sections. */
-  isReleased = false;
+  isLegacy = false;
   readonly dials = new DialSlots(
-    (taken) => taken < DIALS_MAX && (!this.isReleased || taken + this.links < RELEASED_LINKS_MAX),
+    (taken) => taken < DIALS_MAX && (!this.isLegacy || taken + this.links < LEGACY_LINKS_MAX),
   );
 }
 
@@ -50,8 +50,8 @@ export class ConnectionCap {
 
   #onLink(id: PeerId, peer: PeerConnections, { remoteSections, closed }: DialledLink): void {
     peer.links++;
-    peer.isReleased = remoteSections.size === 0;
-    if (peer.isReleased && peer.links === RELEASED_LINKS_MAX) this.#onFull(id);
+    peer.isLegacy = remoteSections.size === 0;
+    if (peer.isLegacy && peer.links === LEGACY_LINKS_MAX) this.#onFull(id);
     void closed.then(() => {
       peer.links--;
       peer.dials.serve();

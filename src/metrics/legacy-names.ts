@@ -16,7 +16,7 @@ function helpOf(help: string, now: NetworkMetric | undefined): string {
  * The metrics that version 0.1.0 exported, kept for existing dashboards and alerts. As in 0.1.0, their `network` and
  * `group` labels hold the first digits of an id.
  */
-export const RELEASED_METRICS = {
+export const LEGACY_METRICS = {
   linksOpen: gauge("network_links_open", "Currently open links.", METRICS.links),
   catalogSize: gauge("discovery_catalog_size", "Peers in the catalog, including this node.", METRICS.peers),
   gossipNeighbors: gauge("discovery_gossip_neighbors", "Peers that discovery has a link with.", METRICS.links),

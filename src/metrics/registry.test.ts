@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionError } from "../env/index.ts";
-import { DurationHistogram, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS } from "./index.ts";
+import { DurationHistogram, LEGACY_METRICS, METRICS, type Metric, MetricsRegistry } from "./index.ts";
 
 const sent: Metric = { name: "sent", kind: "counter", help: "What was sent." };
 const open: Metric = { name: "open", kind: "gauge", help: 'A "help"\nwith a \\ in it.' };
@@ -181,7 +181,7 @@ test("writes durations as a histogram, whose buckets hold all shorter ones", () 
 
 test("our own metrics can be registered together", () => {
   const registry = new MetricsRegistry({ network: "0123456789" });
-  const metrics = [...Object.values(METRICS), ...Object.values(RELEASED_METRICS)];
+  const metrics = [...Object.values(METRICS), ...Object.values(LEGACY_METRICS)];
   for (const metric of metrics) registry.register(metric, () => 0);
   equal(registry.text().match(/^# TYPE mosaik_/gm)?.length, metrics.length);
 });

@@ -27,7 +27,7 @@ export interface ClockDriftInit {
 
 /** A peer whose clock is off. */
 interface WrongClock {
-  /** The newest version that `look` has checked. */
+  /** The newest version that `sweep` has checked. */
   seen: EntryVersion;
   /** Versions that were signed too far in our future, the newest last. They are accepted later, and then do not show that the clock is right. */
   readonly refused: EntryVersion[];

@@ -56,7 +56,7 @@ export interface GossipRunnerInit {
 }
 
 /** In a larger network, a suspicion stops a 0.1.0 peer from looking for neighbours, so such peers are sent none. */
-const RELEASED_SUSPICIONS_MAX = 64;
+const LEGACY_SUSPICIONS_MAX = 64;
 
 /** Runs `Gossip` over links: it decodes frames, and performs the effects. */
 export class GossipRunner {
@@ -130,7 +130,7 @@ export class GossipRunner {
     const entry = this.#catalog.get(id);
     if (entry === undefined) return;
     const payload = GOSSIP_FRAMES.suspect.encode({ id, version: entry.version });
-    const isLarge = this.#catalog.size > RELEASED_SUSPICIONS_MAX;
+    const isLarge = this.#catalog.size > LEGACY_SUSPICIONS_MAX;
     for (const { link } of this.#links.all()) {
       if (!isLarge || (link.features & FEATURE.leave) !== 0) link.send(FRAME.suspect, payload);
     }

@@ -27,7 +27,7 @@ export class BatchBufferPool {
     return frame.buffer.byteLength === BUFFER_BYTES;
   }
 
-  /** Called once by each outlet that no longer needs the chunk. The last call returns the buffer to the pool. */
+  /** Called once by each queue that no longer needs the chunk. The last call returns the buffer to the pool. */
   release(chunk: ValueBatch): void {
     chunk.holders--;
     if (chunk.holders > 0 || !this.isReusable(chunk) || this.#spares.length >= LIMITS.streamSpareBuffersMax) return;

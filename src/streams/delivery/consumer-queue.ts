@@ -13,7 +13,7 @@ import {
 } from "./value-batch.ts";
 
 /**
- * The part of a link that an outlet uses. After `sendEncoded` returned false, the owner of the link calls `drained`
+ * The part of a link that a queue uses. After `sendEncoded` returned false, the owner of the link calls `drained`
  * once the link accepts data again.
  */
 export type OutgoingLink = Pick<Link, "sendEncoded" | "sentBytes" | "queuedBytes">;
@@ -27,7 +27,7 @@ export interface QueueLimits {
 export interface ConsumerQueueOptions extends QueueLimits {
   /** The pool that the buffers of its chunks come from. */
   readonly buffers: BatchBufferPool;
-  /** Called once, when the queue is full and `lagging` is `disconnect`. The outlet has ended then. */
+  /** Called once, when the queue is full and `lagging` is `disconnect`. The queue has ended then. */
   readonly onLagging: () => void;
   /** Set if the consumer reads only values in form 1. Called when the first other value is skipped. */
   readonly onUnreadable: (() => void) | undefined;

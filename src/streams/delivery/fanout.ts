@@ -98,14 +98,14 @@ export class Fanout<In> {
   ): Subscriber | undefined {
     assert(!this.#isOffering, "a consumer cannot be added while a value is being written");
     const wanted = this.#options.isSelective ? criteria : undefined;
-    const outlet = new ConsumerQueue(port, {
+    const queue = new ConsumerQueue(port, {
       ...this.#options.limits,
       buffers: this.#buffers,
       onLagging,
       onUnreadable,
     });
-    const substream = this.#substreams.enter(wanted === undefined ? "" : `=${wanted.key}`, wanted, outlet);
-    return substream && { substream, queue: outlet };
+    const substream = this.#substreams.enter(wanted === undefined ? "" : `=${wanted.key}`, wanted, queue);
+    return substream && { substream, queue };
   }
 
   /**
@@ -139,12 +139,12 @@ export class Fanout<In> {
   }
 
   /** Removes a consumer, through `afterOffer`. */
-  leave({ substream, queue: outlet }: Subscriber): void {
+  leave({ substream, queue }: Subscriber): void {
     this.afterOffer(() => {
       // The consumer gets the values that were sent before, in the same tick.
       substream.flush();
-      outlet.end();
-      this.#substreams.leave(substream, outlet, this.#options.nowMs());
+      queue.end();
+      this.#substreams.leave(substream, queue, this.#options.nowMs());
     });
   }
 
@@ -182,15 +182,15 @@ export class Fanout<In> {
   /**
    * Called when the link of a consumer accepts data again. Returns whether its queue moved, so that there may be room.
    */
-  drained({ substream, queue: outlet }: Subscriber): boolean {
-    const hasMoved = outlet.drained();
+  drained({ substream, queue }: Subscriber): boolean {
+    const hasMoved = queue.drained();
     if (hasMoved) substream.measure();
     return hasMoved;
   }
 
   /** Called periodically. Frees spare buffers, and substreams that no consumer came back to. */
   sweep(): void {
-    for (const substream of this.#substreams.all) for (const outlet of substream.queues) outlet.releaseLeft();
+    for (const substream of this.#substreams.all) for (const queue of substream.queues) queue.releaseLeft();
     this.#buffers.clear();
     this.#substreams.sweep(this.#options.nowMs());
   }

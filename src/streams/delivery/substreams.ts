@@ -40,23 +40,23 @@ export class Substream {
   /** Passes the gathered values to all consumers. */
   flush(): void {
     // A copy, because disconnecting a slow consumer may admit another one. The new one starts after this chunk.
-    const outlets = [...this.queues];
-    const chunk = this.batch.take(outlets.length);
+    const queues = [...this.queues];
+    const chunk = this.batch.take(queues.length);
     if (chunk === undefined) return;
-    if (chunk.form2.length === 0) for (const outlet of outlets) outlet.push(chunk);
-    else this.#pushByForm(chunk, outlets);
+    if (chunk.form2.length === 0) for (const queue of queues) queue.push(chunk);
+    else this.#pushByForm(chunk, queues);
     this.measure();
   }
 
   /** Consumers that read only form 1 get the other values as a gap, which tells them how many they missed. */
-  #pushByForm(chunk: ValueBatch, outlets: readonly ConsumerQueue[]): void {
-    const old = outlets.filter(({ isForm1 }) => isForm1).length;
+  #pushByForm(chunk: ValueBatch, queues: readonly ConsumerQueue[]): void {
+    const old = queues.filter(({ isForm1 }) => isForm1).length;
     const readable = old === 0 ? [] : onlyForm1(chunk, old);
-    for (const outlet of outlets) {
-      if (!outlet.isForm1) outlet.push(chunk);
+    for (const queue of queues) {
+      if (!queue.isForm1) queue.push(chunk);
       else {
-        for (const part of readable) outlet.push(part);
-        outlet.leaveOut(chunk.form2.length);
+        for (const part of readable) queue.push(part);
+        queue.leaveOut(chunk.form2.length);
         this.#buffers.release(chunk);
       }
     }
@@ -98,7 +98,7 @@ export class Substreams {
    * Adds a consumer to the substream of its criteria. Undefined if there are too many different criteria.
    * @param key - equal for equal criteria
    */
-  enter(key: string, criteria: { readonly value: unknown } | undefined, outlet: ConsumerQueue): Substream | undefined {
+  enter(key: string, criteria: { readonly value: unknown } | undefined, queue: ConsumerQueue): Substream | undefined {
     let substream = this.#substreams.get(key);
     if (substream === undefined) {
       if (this.#substreams.size >= LIMITS.streamSubstreamsMax) return undefined;
@@ -108,14 +108,14 @@ export class Substreams {
     }
     // A new consumer gets no values that were sent before it joined, not even in the same tick.
     substream.flush();
-    substream.queues.add(outlet);
+    substream.queues.add(queue);
     substream.measure();
     return substream;
   }
 
   /** Removes a consumer. The caller has flushed the substream, so the consumer got everything sent before. */
-  leave(substream: Substream, outlet: ConsumerQueue, nowMs: number): void {
-    if (!substream.queues.delete(outlet)) return;
+  leave(substream: Substream, queue: ConsumerQueue, nowMs: number): void {
+    if (!substream.queues.delete(queue)) return;
     substream.emptySinceMs = nowMs;
     substream.measure();
     this.sweep(nowMs);

@@ -19,7 +19,7 @@ export interface ValueBatch {
   readonly frame: Uint8Array;
   /** Indexes of the values in form 2 (`ValueForm`), ascending. Not all consumers can read that form. */
   readonly form2: readonly number[];
-  /** The number of outlets that still need the frame. At 0 its buffer can be reused (`BatchBufferPool.release`). */
+  /** The number of queues that still need the frame. At 0 its buffer can be reused (`BatchBufferPool.release`). */
   holders: number;
 }
 
@@ -46,7 +46,7 @@ export function onlyFirst(chunk: ValueBatch, count: number): ValueBatch | undefi
 }
 
 /**
- * The values in form 1, as new chunks that `holders` outlets share. Each value in form 2 is a gap that starts a new
+ * The values in form 1, as new chunks that `holders` queues share. Each value in form 2 is a gap that starts a new
  * chunk.
  */
 export function onlyForm1(chunk: ValueBatch, holders: number): readonly ValueBatch[] {
@@ -63,7 +63,7 @@ export function onlyForm1(chunk: ValueBatch, holders: number): readonly ValueBat
   return parts;
 }
 
-/** Copies the values from `from` up to, but not including, `to`, for a single outlet. */
+/** Copies the values from `from` up to, but not including, `to`, for a single queue. */
 function part(chunk: ValueBatch, from: number, to: number): ValueBatch {
   return copyOf(chunk, { from, to, start: offsetOf(chunk, from), end: offsetOf(chunk, to), holders: 1 });
 }
@@ -163,7 +163,7 @@ export class ValueBatchWriter {
     this.count++;
   }
 
-  /** Returns the chunk for `holders` outlets, and starts a new one. Undefined if there are no values. */
+  /** Returns the chunk for `holders` queues, and starts a new one. Undefined if there are no values. */
   take(holders: number): ValueBatch | undefined {
     const { count } = this;
     if (count === 0) return undefined;
