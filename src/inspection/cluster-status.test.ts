@@ -236,6 +236,17 @@ test("a voter that crashes every few seconds is shown as lost and back each time
   );
 });
 
+test("a bootstrap address has no event if it is that of a lost voter", () => {
+  const began = (key: string) => ({ type: "began", code: "no-bootstrap", key, atMs: NOW_MS });
+  const ada = report("ada", [orders(["cyd"])]);
+  const lostAddress = ada.peers.find(({ id }) => id === idOf("cyd"))?.addresses[0] ?? "";
+  const { events } = clusterStatusOf(survey([{ ...ada, events: [began(lostAddress), began("old:7000")] }]));
+  deepEqual(
+    events.map(({ message }) => message),
+    ["no node responded at the bootstrap address old:7000"],
+  );
+});
+
 test("events are described in words, even those of later versions", () => {
   const event = (code: string, key: string, type: string, at: number) => ({ type, code, key, atMs: NOW_MS + at });
   const told = [

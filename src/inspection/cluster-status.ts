@@ -180,11 +180,10 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     .map(([id, members]) => groupOf(id, members, names, only?.name))
     .map((group): GroupSummary => (lostGroups.ids.includes(group.id) ? { ...group, ...LOST } : group));
   const lost = lostVoters(survey);
-  const { problems, notes } = sortOut(
-    all.filter(({ code, key }) => code !== "no-bootstrap" || !lost.addresses.has(key)),
-    groups,
-    names,
-  );
+  // The bootstrap address of a lost voter would report the same failure again.
+  const isDistinct = ({ code, key = "" }: Partial<Pick<ReportedEvent, "code" | "key">>): boolean =>
+    code !== "no-bootstrap" || !lost.addresses.has(key);
+  const { problems, notes } = sortOut(all.filter(isDistinct), groups, names);
   const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
   notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
   notes.push(...lostGroups.partitioned.flatMap(({ id, from }) => partitionNote(id, from.map(names.of), groups)));
@@ -212,7 +211,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? summarizeStreams(survey.reports, names.of) : [],
     services: only === undefined ? summarizeServices(survey.reports, names.of) : [],
-    events: eventsOf(survey.reports, groups, names).filter(({ group }) => only === undefined || group === only.name),
+    events: eventsOf(survey.reports, groups, names, isDistinct).filter(({ group }) => only === undefined || group === only.name),
   };
 }
 
@@ -419,10 +418,11 @@ function eventsOf(
   reports: readonly ReceivedReport[],
   groups: readonly GroupSummary[],
   names: Names,
+  isShown: (event: ReportedEvent) => boolean,
 ): readonly EventSummary[] {
   const all = reports.flatMap((by) =>
     by.events
-      .filter((event) => !isFalseReturn(event, by.events))
+      .filter((event) => isShown(event) && !isFalseReturn(event, by.events))
       .map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })),
   );
   const voters = new Map(viewsOf(reports).map(([id, views]) => [id, mostCredible(views)?.view.voterIds ?? []]));

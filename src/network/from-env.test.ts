@@ -177,6 +177,13 @@ test("a ticket program that cannot start gets advice, even if Node throws the er
   await rejects(source(Identity.fromSeed(new Uint8Array(32)).peerId), /could not be started \(E\w+\).*without a shell/);
 });
 
+test("a ticket program that prints too much is reported as such", async () => {
+  const MOSAIK_TICKET_PROGRAM = JSON.stringify([process.execPath, "-p", "'x'.repeat(70_000)"]);
+  const [source] = await ticketSources(new NodeSettings({ MOSAIK_TICKET_PROGRAM }));
+  ok(source !== undefined);
+  await rejects(source(Identity.fromSeed(new Uint8Array(32)).peerId), /it printed more than 64 KiB$/);
+});
+
 test("`advertise` with a wildcard or port 0 gets a warning", async () => {
   const warnings: string[] = [];
   const logger = {

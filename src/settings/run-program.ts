@@ -29,6 +29,7 @@ function whyFailed({ code, killed, signal }: ExecFileException, howToDebug: stri
   if (typeof code === "number") return `it exited with code ${code}; ${howToDebug}`;
   if (typeof code !== "string")
     return killed ? `it timed out after ${PROGRAM.timeout / 1_000} s` : `it was killed by ${signal}`;
+  if (code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") return `it printed more than ${PROGRAM.maxBuffer / 1_024} KiB`;
   const advice = process.platform === "win32" ? ', so a batch file needs \'["cmd", "/c", "FILE"]\'' : "";
   return `it could not be started (${code}); note that it is run without a shell${advice}`;
 }

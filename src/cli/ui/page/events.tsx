@@ -1,6 +1,6 @@
 import { lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { useFirst } from "./parts.tsx";
+import { Sentence, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
@@ -23,7 +23,9 @@ export function Events({ events, atMs }: DashboardData) {
           {shown.map(({ atMs: then, message, group }) => (
             <tr key={`${then} ${group} ${message}`}>
               <td>{lengthOf(atMs - then)} ago</td>
-              <td>{message}</td>
+              <td>
+                <Sentence text={message} />
+              </td>
               <td>{group}</td>
             </tr>
           ))}
