@@ -18,9 +18,9 @@ export type ReadFailure =
   | "database"
   /** The secret of the group is missing or wrong. */
   | "secret"
-  /** No node admits the visitor. */
+  /** No node admits the inspector. */
   | "not-admitted"
-  /** The `require` of the group does not admit the visitor. */
+  /** The `require` of the group does not admit the inspector. */
   | "group-not-admitted"
   /** Each member fails. */
   | "not-read";

@@ -79,7 +79,7 @@ export const TOPIC = {
 
 /** Why a question is not answered. */
 export const REFUSAL = {
-  /** The `require` of the group does not admit the visitor. */
+  /** The `require` of the group does not admit the inspector. */
   notAdmitted: 401,
   /** The secret of the group was not proved. */
   notProved: 403,
@@ -98,7 +98,7 @@ export const REFUSAL = {
   notCurrent: 503,
 } as const;
 
-/** A question of a visitor. Its answer repeats the `id`. */
+/** A question of an inspector. Its answer repeats the `id`. */
 export interface Question {
   readonly id: number;
   readonly topic: number;
@@ -294,7 +294,7 @@ export function exportedForAnyGroup(link: Pick<Link, "exportKey">): Uint8Array {
   return link.exportKey("mosaik inspect any group", new Uint8Array(0), 32);
 }
 
-/** The key material that a visitor's proof of a group's secret is made from. */
+/** The key material that an inspector's proof of a group's secret is made from. */
 export function exportedFor(link: Pick<Link, "exportKey">, group: UniqueId): Uint8Array {
   return link.exportKey("mosaik inspect group", UniqueId.toBytes(group), 32);
 }

@@ -34,7 +34,7 @@ import {
 export interface InspectionClientOptions {
   readonly env: Env;
   readonly identity: Identity;
-  /** Only dials. The visitor closes it. */
+  /** Only dials. The inspector closes it. */
   readonly transport: Transport;
   readonly network: UniqueId;
   readonly secrets: readonly Secret[];
@@ -48,7 +48,7 @@ export type InspectionFailure =
   | "silent"
   /** The node has a different secret. */
   | "secret"
-  /** The `require` of the node does not admit the visitor. */
+  /** The `require` of the node does not admit the inspector. */
   | "not-admitted"
   /** The node is in a different network. */
   | "network"
@@ -217,7 +217,7 @@ export class InspectionLink {
   /**
    * Must be called in the same event-loop tick in which the link opened.
    *
-   * @param toShow - returns the payload with the visitor's latest tickets
+   * @param toShow - returns the payload with the inspector's latest tickets
    */
   constructor(link: Link, selfId: PeerId, toShow: () => Uint8Array | undefined, address = link.remoteAddress) {
     this.#toShow = toShow;

@@ -224,7 +224,7 @@ const rotationReport = object({
   secrets: number,
   /** `new` if the node got its first secret after the others, `old` if it got another one later, `unknown` if it got them together. */
   first: text,
-  /** The visitor has proved the node's first secret. */
+  /** The inspector has proved the node's first secret. */
   isFirstProved: boolean,
   /** The ids of linked peers that have not. */
   peersWithoutFirst: texts,

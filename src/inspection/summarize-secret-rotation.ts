@@ -96,7 +96,7 @@ function rotationOf(clauses: readonly Clause[], isNewKnown: boolean, isOursFirst
   return { isSafe: null, waitsFor: [], message: `${LAST_STEP} is safe if ${condition}: ${fact}` };
 }
 
-/** A node with one secret has that of the visitor. */
+/** A node with one secret has that of the inspector. */
 function prefersOurs({ rotation }: ReceivedReport): boolean {
   return rotation?.isFirstProved ?? true;
 }

@@ -23,7 +23,7 @@ const LOOPBACK = /^(127\.|\[::1\])/;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
 export interface Survey {
-  /** The wall clock of the visitor. */
+  /** The wall clock of the inspector. */
   readonly atMs: number;
   readonly reports: readonly ReceivedReport[];
   /** Nodes and addresses that sent no report. */
@@ -33,7 +33,7 @@ export interface Survey {
 }
 
 export interface ReceivedReport extends NodeReport {
-  /** The wall clock of the visitor when the report came. */
+  /** The wall clock of the inspector when the report came. */
   readonly receivedMs: number;
   /** See `InspectionClient.acceptsFirstSecret`. */
   readonly acceptsFirstSecret?: boolean | undefined;
@@ -130,7 +130,7 @@ export class Surveyor {
   }
 
   /**
-   * Must not be called again before it ends. So no node has more than one question of this visitor.
+   * Must not be called again before it ends. So no node has more than one question of this inspector.
    */
   async poll(options: SurveyRoundOptions = {}): Promise<Survey> {
     for (const [id, visit] of this.#visits) if (!visit.isOpen) this.#visits.delete(id);

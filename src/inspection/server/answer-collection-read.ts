@@ -47,7 +47,7 @@ export interface ReadableNode {
   ) => Promise<ReadContent | undefined>;
 }
 
-/** The link that a proof is bound to, and what the visitor has shown on it. */
+/** The link that a proof is bound to, and what the inspector has shown on it. */
 export interface InspectorLink {
   readonly link: Pick<Link, "remoteId" | "exportKey">;
   readonly shown: Credentials;
@@ -61,7 +61,7 @@ const EVALUATE_MS = 1_500;
 const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
 
 /**
- * Reads a collection for a visitor.
+ * Reads a collection for an inspector.
  *
  * @returns the document in parts. Each is made when it is asked for, so that a large answer does not block the node
  * @throws ReadRefusal; the reason of `signal`
@@ -78,7 +78,7 @@ export async function readFor(
     throw new ReadRefusal(REFUSAL.database, "the group is a SQLite database, so it has no collections");
   try {
     const content = await node.read(group, request, signal);
-    // A read may wait long for a change, and the visitor may be revoked meanwhile.
+    // A read may wait long for a change, and the inspector may be revoked meanwhile.
     await checkRole(joined, "member", shown, node);
     if (content !== undefined) return textOf(content);
   } catch (error) {

@@ -61,7 +61,7 @@ export interface ReportedNode {
   readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
 }
 
-/** The report of this node for visitors: its own state, and the groups and peers that it sees. */
+/** The report of this node for inspectors: its own state, and the groups and peers that it sees. */
 export function reportOf(node: ReportedNode, inspector: PeerId, access: GroupAccess): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
@@ -111,7 +111,7 @@ function reportProblem(
   return { code, key: isSecret ? "" : key, group: id, message: reported, sinceMs };
 }
 
-/** A group as visitors may see it. */
+/** A group as inspectors may see it. */
 export function reportGroup(joined: JoinedMember, node: ReportedNode, access: GroupAccess): GroupReport {
   const { id, name, member } = joined;
   const { history } = node;

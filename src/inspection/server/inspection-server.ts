@@ -64,7 +64,7 @@ export class InspectionServer {
     this.#gate = new InspectorGate(options);
   }
 
-  /** The number of open links of admitted visitors. */
+  /** The number of open links of admitted inspectors. */
   get size(): number {
     return this.#inspectors.size;
   }
@@ -106,7 +106,7 @@ export class InspectionServer {
     if (!isHeld) this.#markActiveAndEvictIdlest(link);
   }
 
-  /** Makes a visitor the latest one that was active. */
+  /** Makes an inspector the latest one that was active. */
   #markActiveAndEvictIdlest(link: Link): void {
     this.#inspectors.delete(link);
     this.#inspectors.add(link);
@@ -125,20 +125,20 @@ interface Entry {
   readonly onActive: () => void;
 }
 
-/** One link of a visitor. */
+/** One link of an inspector. */
 class InspectorSession {
   readonly #link: Link;
   readonly #options: InspectionServerOptions;
   readonly #entry: Entry;
   readonly #backups: BackupSession | undefined;
   #shown: Credentials;
-  /** The rule has admitted the visitor on this link, or there was no rule. */
+  /** The rule has admitted the inspector on this link, or there was no rule. */
   #isEvaluated: boolean;
   /** Tickets arrived after the last request. Further ones are rejected, so the request rate limit also bounds validation work. */
   #hasShown = false;
   #idle: Timer | undefined;
   #pause: Timer | undefined;
-  /** The visitor has not read the whole answer yet. */
+  /** The inspector has not read the whole answer yet. */
   #isSlow = false;
   #onRead: () => void = () => {};
   /** Aborts a pending read. A read may wait, so the link is not paused meanwhile: otherwise a disconnect would go unnoticed. */

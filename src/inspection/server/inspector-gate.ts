@@ -21,7 +21,7 @@ export interface InspectorGateOptions extends InspectorPolicy {
 const UNDECIDED = { waitsMs: 3_000, againMs: 250 };
 /** The limit on links awaiting admission. The oldest is evicted, so idle unauthenticated peers cannot lock others out. */
 export const WAITING_MAX = 64;
-/** A visitor that is sent away gets this long to read the reason. */
+/** An inspector that is sent away gets this long to read the reason. */
 const GOODBYE_MS = 500;
 
 export const NOT_LOCAL = {
@@ -32,7 +32,7 @@ export const NOT_LOCAL = {
 const REFUSED = { code: CLOSE.notAdmitted, reason: "this peer is not admitted" } as const;
 const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet; try again later" } as const;
 
-/** Applies the network's `require` to visitors. The endpoint cuts the links of a visitor whose admission ends. */
+/** Applies the network's `require` to inspectors. The endpoint cuts the links of an inspector whose admission ends. */
 export class InspectorGate {
   readonly #options: InspectorGateOptions;
   readonly #refusals: ConfigMismatchReporter;
@@ -44,7 +44,7 @@ export class InspectorGate {
     this.#refusals = new ConfigMismatchReporter(options.clock, options.problems, "admission/visitor/");
   }
 
-  /** Whether a visitor may come from this address at all. */
+  /** Whether an inspector may come from this address at all. */
   isOpenTo(address: string): boolean {
     return this.#options.needsProof() || isLoopbackAddress(address);
   }
@@ -64,7 +64,7 @@ export class InspectorGate {
     this.#waiting.delete(link);
   }
 
-  /** Asks the rule. Closes the link unless the visitor is admitted. Rejects only if the node closes. */
+  /** Asks the rule. Closes the link unless the inspector is admitted. Rejects only if the node closes. */
   async authorize(link: Link, shown: Credentials): Promise<boolean> {
     const verdict = await decideOn(() => this.#options.admission.decide(shown), this.#options);
     if (verdict.type === "refused") this.#reportNotAdmitted(link, verdict.reason);
@@ -93,12 +93,12 @@ export class InspectorGate {
   }
 }
 
-/** What a rule sees of a visitor. */
+/** What a rule sees of an inspector. */
 export function credentialsOf({ remoteId }: Pick<Link, "remoteId">, shown?: ShownTickets): Credentials {
   return { ...bareCredentials(remoteId, shown?.tickets ?? []), tags: shown?.tags ?? [] };
 }
 
-/** Asks a rule until it has decided, or until the visitor has waited long enough. Rejects only if the node closes. */
+/** Asks a rule until it has decided, or until the inspector has waited long enough. Rejects only if the node closes. */
 export async function decideOn(
   decide: () => PeerVerdict | Promise<PeerVerdict>,
   { clock, scope }: Pick<InspectorGateOptions, "clock" | "scope">,

@@ -16,7 +16,7 @@ import { InspectionServer, type InspectionServerOptions } from "./inspection-ser
 import { RecentServiceCounts } from "./recent-service-counts.ts";
 import { RecentStreamCounts } from "./recent-stream-counts.ts";
 
-/** A node that visitors may ask. */
+/** A node that inspectors may ask. */
 export interface InspectedNode
   extends Omit<ReportedNode, "history" | "streamHistory" | "serviceHistory" | "secretHistory" | "links">,
     ReadableNode,
