@@ -1,6 +1,6 @@
 // An `update` takes two requests, so later writes to its key wait for it here. They would otherwise overtake it, and updates would conflict with each other.
 import { type KindMethods, METHODS } from "../collections/index.ts";
-import type { Deadline } from "../env/index.ts";
+import { type Deadline, deferred } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { notApplied } from "./protocol.ts";
 import type { Answered, SendOptions } from "./sender.ts";
@@ -102,10 +102,7 @@ export async function takeTurn<R>(
 ): Promise<R> {
   const { env, keyTurns, gateways } = connection;
   const deadlineMs = nowMs(env) + timeoutMs;
-  let pass!: () => void;
-  const passed = new Promise<void>((resolve) => {
-    pass = resolve;
-  });
+  const { promise: passed, resolve: pass } = deferred();
   // A write that gives up must not let the next one overtake those before it.
   const ended = Promise.all([before?.ended, passed]);
   const turn = { ended, endMs: Math.max(before?.endMs ?? 0, deadlineMs + 2 * RETRY_MS_MIN) };

@@ -211,7 +211,9 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? summarizeStreams(survey.reports, names.of) : [],
     services: only === undefined ? summarizeServices(survey.reports, names.of) : [],
-    events: eventsOf(survey.reports, groups, names, isDistinct).filter(({ group }) => only === undefined || group === only.name),
+    events: eventsOf(survey.reports, groups, names, isDistinct).filter(
+      ({ group }) => only === undefined || group === only.name,
+    ),
   };
 }
 

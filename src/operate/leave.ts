@@ -1,4 +1,4 @@
-import { MosaikError } from "../env/index.ts";
+import { deferred, MosaikError } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
 import { OperatorError, type TaskLimit } from "./messages.ts";
 import type { OperatedNode } from "./perform-task.ts";
@@ -78,10 +78,7 @@ async function withoutWorkers<T>(
   signal: AbortSignal,
   work: () => Promise<T>,
 ): Promise<T> {
-  let resume = (): void => {};
-  const resumed = new Promise<void>((resolve) => {
-    resume = resolve;
-  });
+  const { promise: resumed, resolve: resume } = deferred();
   const suspend = ({ member }: JoinedMember): Promise<void> =>
     new Promise((resolve, reject) => {
       const hold = (): Promise<void> => {

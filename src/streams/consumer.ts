@@ -1,5 +1,5 @@
 import type { Peer } from "../discovery/index.ts";
-import { LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
+import { deferred, LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type Dial, type DialClose, DialingSide, OnlineState, type PeerLink } from "../matching/index.ts";
 import { LinkRefused } from "../transport/index.ts";
@@ -39,7 +39,7 @@ export class LocalConsumer {
   readonly inbox: Inbox;
   /** Resolves when the consumer has ended, and never rejects. */
   readonly closed: Promise<MosaikError | undefined>;
-  #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
+  readonly #closed = deferred<MosaikError | undefined>();
   readonly onlineState: OnlineState;
   readonly #context: StreamContext;
   readonly #options: LocalConsumerOptions;
@@ -86,9 +86,7 @@ export class LocalConsumer {
       known: { timers: this.#scope, areConnecting: () => this.#dialer.pending.length > 0 },
       measure,
     });
-    this.closed = new Promise((resolve) => {
-      this.#resolveClosed = resolve;
-    });
+    this.closed = this.#closed.promise;
     this.#dialer.start(directory.producing(options.stream));
   }
 
@@ -140,7 +138,7 @@ export class LocalConsumer {
     this.onlineState.close();
     const closing = this.#dialer.disconnectAll("the consumer is closed");
     await Promise.all([...closing, this.#scope.close(mosaikError("closed", "the consumer is closed"))]);
-    this.#resolveClosed(undefined);
+    this.#closed.resolve(undefined);
   }
 
   *#acceptedProducers(): Iterable<{

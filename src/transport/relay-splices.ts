@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { type Env, LIMITS, type Timer } from "../env/index.ts";
+import { deferred, type Env, LIMITS, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { Address, Circuit, Splice } from "./types.ts";
 
@@ -64,10 +64,7 @@ export class RelaySplices<L extends Leg> {
   /** Implements `Transport.splice`. */
   open(join: JoinLegs<L>): Splice {
     const tokens = [this.#newToken(), this.#newToken()] as const;
-    let resolveClosed = (): void => {};
-    const closed = new Promise<void>((resolve) => {
-      resolveClosed = resolve;
-    });
+    const { promise: closed, resolve: resolveClosed } = deferred();
     const destroy = (): void => this.#destroySplice(splice);
     const timer = this.#env.after(LIMITS.relayTokenMs, destroy);
     const keys = tokens.map(keyOf);

@@ -1,4 +1,4 @@
-import { type Env, endsWithin, LIMITS } from "../../env/index.ts";
+import { deferred, type Env, endsWithin, LIMITS } from "../../env/index.ts";
 import type { DeliveryMarks } from "../../operate/index.ts";
 import type { BackupSource } from "./source.ts";
 
@@ -15,10 +15,7 @@ export class OutboxPause {
   readonly #env: PauseEnv;
   readonly #source: Pick<BackupSource, "controlOutbox">;
   readonly #renewals: Promise<void>[] = [];
-  #stop = (): void => {};
-  readonly #stopped = new Promise<void>((resolve) => {
-    this.#stop = resolve;
-  });
+  readonly #stopped = deferred();
 
   constructor(env: PauseEnv, source: Pick<BackupSource, "controlOutbox">) {
     this.#env = env;
@@ -35,7 +32,7 @@ export class OutboxPause {
 
   /** Resumes the deliveries. Never rejects. */
   async end(): Promise<void> {
-    this.#stop();
+    this.#stopped.resolve();
     await Promise.all(this.#renewals);
   }
 
@@ -44,7 +41,7 @@ export class OutboxPause {
     const send = (action: "pause" | "resume"): Promise<unknown> =>
       this.#source.controlOutbox(group, { action, id: this.id }).catch(() => undefined);
     for (let pausedMs = 0; pausedMs < PAUSE_MS_MAX; pausedMs += RENEW_EVERY_MS) {
-      if (await endsWithin(this.#env, RENEW_EVERY_MS, this.#stopped)) break;
+      if (await endsWithin(this.#env, RENEW_EVERY_MS, this.#stopped.promise)) break;
       await send("pause");
     }
     await send("resume");

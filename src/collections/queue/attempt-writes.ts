@@ -1,4 +1,4 @@
-import { LIMITS, mosaikError } from "../../env/index.ts";
+import { deferred, LIMITS, mosaikError } from "../../env/index.ts";
 
 interface QueuedReport {
   send: () => Promise<void>;
@@ -41,10 +41,7 @@ export class AttemptWrites {
       const text = `this job already has ${LIMITS.jobOpenSavesMax} open calls of \`save\` with writes: await them`;
       throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
     }
-    let onUnderway = (): void => {};
-    const underway = new Promise<void>((resolve) => {
-      onUnderway = resolve;
-    });
+    const { promise: underway, resolve: onUnderway } = deferred();
     const sent = this.add(() => send(onUnderway), this.#underway);
     sent.then(onUnderway, onUnderway);
     this.#underway = underway;

@@ -3,6 +3,7 @@ import {
   checkWait,
   closeTimeoutOf,
   type Deadline,
+  deferred,
   type Handle,
   limitWait,
   MosaikError,
@@ -47,7 +48,7 @@ export abstract class QueueTask implements HostedTask {
   protected readonly host: QueueTaskHost;
   /** The task's name in logs. */
   protected abstract readonly role: string;
-  #onClosed: (failure: MosaikError | undefined) => void = () => {};
+  readonly #closed = deferred<MosaikError | undefined>();
   /** Aborts the pending commands when the group's history ends, so that they do not reach the next incarnation. */
   #history = new AbortController();
   #isBusy = false;
@@ -63,9 +64,7 @@ export abstract class QueueTask implements HostedTask {
     this.host = host;
     this.queue = queue;
     this.warnings = new Warnings(host.options.env.clock, host.options.logger);
-    this.closed = new Promise((resolve) => {
-      this.#onClosed = resolve;
-    });
+    this.closed = this.#closed.promise;
   }
 
   get isIdle(): boolean {
@@ -120,7 +119,7 @@ export abstract class QueueTask implements HostedTask {
     this.#isEnded = true;
     this.#timer?.timer.cancel();
     this.host.remove(this);
-    this.#onClosed(failure);
+    this.#closed.resolve(failure);
   }
 
   /** Does what is due. It is called again once the returned command has ended. */

@@ -1,3 +1,4 @@
+import { deferred } from "../../env/index.ts";
 import { type Address, type HostAndPort, parseAddress } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { type AddressRange, addressOf, type Contact, isClientId, rangeOf } from "./addresses-and-ids.ts";
@@ -58,10 +59,7 @@ export async function enter(
   const named: Contact[] = [];
   const asked = new Set<string>();
   let answerCount = 0;
-  let onNamed = (): void => {};
-  const hasNamed = new Promise<void>((resolve) => {
-    onNamed = resolve;
-  });
+  const { promise: hasNamed, resolve: onNamed } = deferred();
   const ask = async (router: HostAndPort): Promise<Contact> => {
     asked.add(addressOf(router));
     const outcome = await queries.ask(router, { method: "find_node", target: queries.id });
