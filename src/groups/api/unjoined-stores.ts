@@ -14,7 +14,7 @@ export interface UnjoinedStoresOptions {
   readonly directory: Pick<PeerDirectory, "advertiseUnjoinedStores">;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
-  readonly probe: GroupMonitor | undefined;
+  readonly monitor: GroupMonitor | undefined;
   /** Undefined if the node has no data directory. */
   readonly stored: StoredGroups | undefined;
 }
@@ -82,9 +82,9 @@ export class UnjoinedStores {
 
   /** @param released - resolves when the group's closing member has closed its store */
   discard(group: UniqueId, erase: boolean, released: Promise<void> | undefined): Promise<boolean> {
-    const { stored, probe } = this.#options;
+    const { stored, monitor } = this.#options;
     const discarding = Promise.all([released, this.#discards.get(group)]).then(async () => {
-      probe?.onDiscard?.(group);
+      monitor?.onDiscard?.(group);
       const isChanged = (await stored?.discard(group, erase)) ?? false;
       this.remove(group);
       return isChanged;

@@ -54,7 +54,7 @@ class Bench {
         removeDeadAfterMs: 1_000,
         sessionTtlMs: 1_000,
       } as ConstructorParameters<typeof RaftDriver>[0]["timing"],
-      probe: undefined,
+      monitor: undefined,
       source: {} as MonitorSource,
       events: {
         send: (envelopes) => this.sent.push(...envelopes),

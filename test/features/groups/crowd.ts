@@ -55,7 +55,7 @@ export class CrowdNode {
       storage: memoryStorageFactory(env),
       logger,
       problems: new Problems(env.clock, logger),
-      probe: undefined,
+      monitor: undefined,
       code: { ...THIS_CODE, settleMs: 1_000 },
     });
   }

@@ -295,7 +295,7 @@ export class FailureWorld {
       stored: { base: { index: 0, term: 0 }, entries: member.log, snapshot },
       leader: () => (leader() === undefined ? undefined : peer((leader() as Member).name)),
       source: () => undefined,
-      probeSource: {
+      monitorSource: {
         peer: context.selfId,
         group: context.groupId,
         member: memberId(peer(name), store(name)),
