@@ -19,7 +19,7 @@ class Bench {
   sent: string[] = [];
   /** By the offset of each call, its result or the code of its error. */
   readonly outcomes: unknown[] = [];
-  readonly route: LeaderConnection = {
+  readonly connection: LeaderConnection = {
     isFull: false,
     noRoomAt: undefined,
     openSession: () => {},
@@ -46,7 +46,7 @@ class Bench {
       this.proposer.enqueuePacked(pack, 2);
     }
     this.nowUs += blockedUs;
-    this.proposer.setRoute(this.route);
+    this.proposer.setConnection(this.connection);
     this.open(SESSION);
   }
 
@@ -63,7 +63,7 @@ test("a new leader gets the calls of a pack that are not applied yet, each under
   const bench = new Bench();
   deepEqual(bench.sent.splice(0), ["1: 10", "2: 20", "3: 30", "4: 40"]);
   bench.apply(1, ["a"]);
-  bench.proposer.setRoute(bench.route);
+  bench.proposer.setConnection(bench.connection);
   deepEqual(bench.sent.splice(0), ["2: 20", "3: 30", "4: 40"]);
   bench.proposer.onRefused(SESSION, 4);
   bench.proposer.pump();

@@ -128,14 +128,14 @@ class Bench {
     const { bytes = 10 } = options;
     let giveUp: (cause: unknown) => void = () => {};
     const done = new Promise<AppliedBatch>((resolve, reject) => {
-      const operation = this.proposer.enqueue({
+      const proposed = this.proposer.enqueue({
         batch: { count: 1, bytes: new Uint8Array(bytes), start: 0, end: bytes },
         values: [value],
         deadlineUs: options.deadlineUs ?? 10 * SECOND_US,
         onApplied: resolve,
         onFailed: reject,
       });
-      giveUp = (cause) => this.proposer.abandon(operation, cause);
+      giveUp = (cause) => this.proposer.abandon(proposed, cause);
     });
     // Tests await the promises that matter. A rejection before that must not end the process.
     done.catch(() => undefined);
@@ -145,7 +145,7 @@ class Bench {
 
   /** Gives the proposer a leader, and opens the session. */
   lead(leader = new Leader()): Leader {
-    this.proposer.setRoute(leader);
+    this.proposer.setConnection(leader);
     if (this.proposer.session === undefined) this.proposer.onSession(KEY, SESSION);
     return leader;
   }
@@ -168,7 +168,7 @@ describe("a node's pending commands", () => {
     const bench = new Bench();
     const calls = [bench.call(), bench.call(), bench.call()];
     const leader = new Leader();
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     bench.proposer.pump();
     deepEqual([leader.opened, leader.numbers], [[KEY], []]);
     bench.proposer.onSession("0b".repeat(16), 4);
@@ -207,7 +207,7 @@ describe("a node's pending commands", () => {
   it("no session is opened while there is nothing to send", () => {
     const bench = new Bench();
     const leader = new Leader();
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     bench.proposer.pump();
     bench.nowUs = 10 * SECOND_US;
     bench.proposer.sweep();
@@ -219,7 +219,7 @@ describe("a node's pending commands", () => {
     const calls = [bench.call(), bench.call(), bench.call()];
     const ada = bench.lead();
     bench.applied(1);
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const late = bench.call();
     const bob = bench.lead();
     deepEqual(
@@ -237,8 +237,8 @@ describe("a node's pending commands", () => {
     const bench = new Bench();
     bench.call();
     const [ada, bob] = [new Leader(), new Leader()];
-    bench.proposer.setRoute(ada);
-    bench.proposer.setRoute(bob);
+    bench.proposer.setConnection(ada);
+    bench.proposer.setConnection(bob);
     deepEqual([ada.opened, bob.opened], [[KEY], [KEY]]);
   });
 
@@ -298,7 +298,7 @@ describe("a node's pending commands", () => {
     leader.hasRoom = false;
     bench.call("a", { bytes: 1024 * 1024 });
     bench.call("b", { bytes: 1024 * 1024 });
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     const before = leader.frames.length;
     bench.proposer.pump();
     equal(leader.frames.length, before + 1, "one frame a pump");
@@ -348,7 +348,7 @@ describe("the end of a session", () => {
     bench.nowUs = 100;
     bench.proposer.sweep();
     await rejects(givenUp.done, { code: "outcome-unknown" });
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const late = bench.call();
     bench.proposer.onSessionEnd(SESSION + 1, 0);
     equal(bench.proposer.session, SESSION, "of somebody else");
@@ -356,7 +356,7 @@ describe("the end of a session", () => {
     bench.proposer.onSessionEnd(SESSION, 1);
     equal(bench.proposer.session, undefined);
     const next = new Leader();
-    bench.proposer.setRoute(next);
+    bench.proposer.setConnection(next);
     deepEqual([next.opened, next.numbers], [[keyOf(1)], []]);
     bench.proposer.onSession(KEY, 8);
     equal(bench.proposer.session, undefined, "an opening of the former key");
@@ -401,7 +401,7 @@ describe("the end of a session", () => {
     const bench = new Bench();
     bench.call();
     const leader = new Leader();
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     const table = new SessionTable();
     table.begin(SESSION, KEY, peer("ada"));
     bench.proposer.onRestored(table, 0);
@@ -412,12 +412,12 @@ describe("the end of a session", () => {
     const bench = new Bench();
     bench.lead();
     const sent = bench.call();
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const unsent = bench.call();
     bench.proposer.onRestored(new SessionTable(), 5);
     await rejects(sent.done, { code: "outcome-unknown" });
     const leader = new Leader();
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     deepEqual(leader.opened, [keyOf(1)]);
     bench.proposer.onSession(keyOf(1), 2);
     bench.proposer.onBatch({ session: 2, number: 1, position: 6, lastName: "add", outcomes: [] });
@@ -442,7 +442,7 @@ describe("the end of a session", () => {
   it("is requested when the node closes, even if the session never had a command", () => {
     const bench = new Bench();
     const leader = new Leader();
-    bench.proposer.setRoute(leader);
+    bench.proposer.setConnection(leader);
     bench.proposer.wantSession();
     deepEqual(leader.opened, [KEY]);
     bench.proposer.onSession(KEY, SESSION);
@@ -456,7 +456,7 @@ describe("a call ends", () => {
     const bench = new Bench();
     const sent = bench.call("sent", { deadlineUs: 100 });
     bench.lead();
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const unsent = bench.call("payload", { deadlineUs: 100 });
     bench.nowUs = 99;
     bench.proposer.sweep();
@@ -534,7 +534,7 @@ describe("a call ends", () => {
     const bench = new Bench();
     const sent = bench.call();
     bench.lead();
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const unsent = bench.call();
     bench.proposer.close(undefined);
     deepEqual([await codeOf(sent), await codeOf(unsent)], ["outcome-unknown unknown", "closed not-applied"]);
@@ -546,7 +546,7 @@ describe("a call ends", () => {
     const bench = new Bench();
     const sent = bench.call();
     bench.lead();
-    bench.proposer.setRoute(undefined);
+    bench.proposer.setConnection(undefined);
     const unsent = bench.call();
     const errors = (["unknown", "not-applied"] as const).map((outcome) =>
       mosaikError("machine-failed", "it threw", { outcome }),
@@ -637,8 +637,8 @@ describe("under random events", () => {
           } else if (one === "route") {
             const leader = new Leader();
             leaders.push(leader);
-            bench.proposer.setRoute(leader);
-          } else if (one === "no route") bench.proposer.setRoute(undefined);
+            bench.proposer.setConnection(leader);
+          } else if (one === "no route") bench.proposer.setConnection(undefined);
           else if (one === "session") {
             if (leaders.some(({ opened }) => opened.length > 0)) bench.proposer.onSession(KEY, SESSION);
           } else if (one === "tick") bench.proposer.sweep();
@@ -692,14 +692,14 @@ describe("under random events", () => {
         };
         const batch = { count: 1, bytes: new Uint8Array(10), start: 0, end: 10 };
         const deadlineUs = nowUs + draw() * 400_000;
-        const operation = proposer.enqueue({ batch, values: [i], deadlineUs, onApplied: end, onFailed: end });
-        giveUps.push((cause) => proposer.abandon(operation, cause));
+        const proposed = proposer.enqueue({ batch, values: [i], deadlineUs, onApplied: end, onFailed: end });
+        giveUps.push((cause) => proposer.abandon(proposed, cause));
         proposer.pump();
       };
       const does: Record<(typeof actions)[number] | "refuse" | "forget" | "no route" | "give up", () => void> = {
         call,
-        route: () => proposer.setRoute(leader),
-        "no route": () => proposer.setRoute(undefined),
+        route: () => proposer.setConnection(leader),
+        "no route": () => proposer.setConnection(undefined),
         pump: () => proposer.pump(),
         tick: () => {
           nowUs += draw() * 100_000;

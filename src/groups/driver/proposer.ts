@@ -27,7 +27,7 @@ import {
 } from "./proposer-errors.ts";
 import { SentBatches } from "./sent-batches.ts";
 
-/** The route to the current leader, which is this node or a connected one. */
+/** The connection to the current leader, which is this node or a connected one. */
 export interface LeaderConnection {
   /** The link's send queue is backed up. More would only pile up there and be resent later. */
   readonly isFull: boolean;
@@ -107,9 +107,9 @@ export class Proposer {
   readonly #backlog: BacklogLimit;
   #key: string;
   #session: Index | undefined;
-  #route: LeaderConnection | undefined;
+  #connection: LeaderConnection | undefined;
   #isOpening = false;
-  /** The last number sent over the current route. */
+  /** The last number sent over the current connection. */
   #sentUpTo = 0;
   /** When a command of this node was last applied, as of the last sweep. */
   #progressUs = 0;
@@ -158,7 +158,7 @@ export class Proposer {
   }
   /** A new command, such as the renewal of a lease, would wait long behind those that are on their way to the leader. */
   get isBacklogged(): boolean {
-    return this.#route !== undefined && this.#backlog.isReachedBy(this.#bytes);
+    return this.#connection !== undefined && this.#backlog.isReachedBy(this.#bytes);
   }
   /** The last waiting item, if it is a pack that more calls may join. */
   get openPack(): CallPack | undefined {
@@ -195,10 +195,10 @@ export class Proposer {
     const bytes = bytesOf(submission.batch);
     if (!this.hasRoomFor(submission.values, bytes)) throw overloaded(submission.values);
     this.closePack();
-    const operation = proposedBatch(submission, bytes, 0);
+    const proposed = proposedBatch(submission, bytes, 0);
     this.#bytes += bytes;
-    operation.place = this.#waiting.push(operation);
-    return operation;
+    proposed.place = this.#waiting.push(proposed);
+    return proposed;
   }
 
   /** True if a packed call of this size would be accepted now. It never uses the reserve. */
@@ -227,13 +227,13 @@ export class Proposer {
   }
 
   /** Ends the caller's wait early. */
-  abandon(operation: ProposedBatch, cause: unknown): void {
-    this.#abandonCall(operation, "group-offline", cause);
+  abandon(proposed: ProposedBatch, cause: unknown): void {
+    this.#abandonCall(proposed, "group-offline", cause);
   }
 
   /** Called when the leader or the connection to it has changed. All commands that are not applied are sent again. */
-  setRoute(route: LeaderConnection | undefined): void {
-    this.#route = route;
+  setConnection(connection: LeaderConnection | undefined): void {
+    this.#connection = connection;
     this.#rewindForResend(0);
     this.#progressUs = this.#nowUs();
     this.#isOpening = false;
@@ -243,21 +243,21 @@ export class Proposer {
   /** Sends what can be sent. */
   pump(): void {
     this.closePack();
-    if (this.#route === undefined || (this.pending === 0 && !this.#wantsSession)) return;
-    if (this.#route.noRoomAt !== undefined) return;
+    if (this.#connection === undefined || (this.pending === 0 && !this.#wantsSession)) return;
+    if (this.#connection.noRoomAt !== undefined) return;
     if (this.#session === undefined) {
       if (!this.#isOpening) {
         this.#isOpening = true;
         this.#progressUs = this.#nowUs();
-        this.#route.openSession(this.#key);
+        this.#connection.openSession(this.#key);
       }
       return;
     }
     // If this node leads, `send` may end the session.
-    while (this.#session !== undefined && !this.#route.isFull) {
+    while (this.#session !== undefined && !this.#connection.isFull) {
       const batches = this.#nextFrame();
       if (batches.length === 0) return;
-      if (!this.#route.send(this.#session, batches)) return;
+      if (!this.#connection.send(this.#session, batches)) return;
     }
   }
 
@@ -273,9 +273,7 @@ export class Proposer {
   /** Called when this node's replica has applied the end of a session, whose last batch was `last`. */
   onSessionEnd(session: SessionIndex, last: number): void {
     if (session !== this.#session) return;
-    this.#failWithoutResult(last, (operation) =>
-      outcomeForgotten(this.#makeReceipt(operation), operation.call.values, 0),
-    );
+    this.#failWithoutResult(last, (proposed) => outcomeForgotten(this.#makeReceipt(proposed), proposed.call.values, 0));
     this.#requeueForNewSession();
   }
 
@@ -293,11 +291,11 @@ export class Proposer {
     const session = this.#session;
     const record = table.open.get(session) ?? table.ended.get(session);
     if (record?.key !== this.#key) return this.onSessionLost();
-    this.#failWithoutResult(record.last, (operation) => {
-      const { number, call } = operation;
+    this.#failWithoutResult(record.last, (proposed) => {
+      const { number, call } = proposed;
       const fate = table.outcomeOf(session, this.#key, number);
       if (fate.type !== "applied" || fate.position === undefined)
-        return outcomeForgotten(this.#makeReceipt(operation), call.values, position);
+        return outcomeForgotten(this.#makeReceipt(proposed), call.values, position);
       return fate.isRejected
         ? rejectedWithoutReason(fate.position, call.batch.count)
         : resultUnavailable(fate.position);
@@ -308,9 +306,9 @@ export class Proposer {
 
   /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
   onSessionLost(): void {
-    for (const operation of this.#sentBatches()) {
-      this.#abandonCall(operation, "group-offline", undefined);
-      this.#bytes -= operation.bytes;
+    for (const proposed of this.#sentBatches()) {
+      this.#abandonCall(proposed, "group-offline", undefined);
+      this.#bytes -= proposed.bytes;
     }
     this.#sent.clear();
     this.#requeueForNewSession();
@@ -319,20 +317,20 @@ export class Proposer {
   /** True if a caller on this node waits for the results of this batch. */
   isAwaited(session: SessionIndex, number: number): boolean {
     if (session !== this.#session) return false;
-    const operation = this.#sent.get(number);
-    return operation !== undefined && (operation instanceof CallPack || operation.call.ignoresResults !== true);
+    const proposed = this.#sent.get(number);
+    return proposed !== undefined && (proposed instanceof CallPack || proposed.call.ignoresResults !== true);
   }
 
   /** Called when this node's replica has applied a batch of any session. */
   onBatch(batch: AppliedBatch): void {
     if (batch.session !== this.#session) return;
-    const operation = this.#sent.get(batch.number);
-    if (operation === undefined) return;
-    if (operation instanceof CallPack) return this.#onPackedBatch(operation, batch);
+    const proposed = this.#sent.get(batch.number);
+    if (proposed === undefined) return;
+    if (proposed instanceof CallPack) return this.#onPackedBatch(proposed, batch);
     this.#sent.delete(batch.number);
-    this.#onProgress(operation.bytes);
-    if (!operation.isAbandoned) return operation.call.onApplied(batch);
-    this.#outcomes.set(this.#makeReceipt(operation), batch);
+    this.#onProgress(proposed.bytes);
+    if (!proposed.isAbandoned) return proposed.call.onApplied(batch);
+    this.#outcomes.set(this.#makeReceipt(proposed), batch);
     if (this.#outcomes.size > LIMITS.outcomesMax) this.#outcomes.delete(this.#outcomes.keys().next().value as string);
   }
 
@@ -359,8 +357,8 @@ export class Proposer {
 
   /** Called when some members cannot apply a batch. The leader ends the session. Only then is it certain that no member will apply the batch. */
   onUnsupported(session: SessionIndex, number: number, members: readonly PeerId[]): void {
-    const operation = session === this.#session ? this.#sentBatches().find((one) => one.number === number) : undefined;
-    if (operation !== undefined) operation.unsupportedBy ??= members;
+    const proposed = session === this.#session ? this.#sentBatches().find((one) => one.number === number) : undefined;
+    if (proposed !== undefined) proposed.unsupportedBy ??= members;
   }
 
   /**
@@ -368,9 +366,9 @@ export class Proposer {
    * appended the others, so they wait for the end of the session, which the leader appends.
    */
   onWriteRefused(reason: string): void {
-    for (const operation of this.#sentBatches()) operation.refusedFor = reason;
-    for (const operation of this.#waitingBatches())
-      this.#rejectUnsentCall(operation, writeRefused(operation.call.values, reason));
+    for (const proposed of this.#sentBatches()) proposed.refusedFor = reason;
+    for (const proposed of this.#waitingBatches())
+      this.#rejectUnsentCall(proposed, writeRefused(proposed.call.values, reason));
     this.#wantsSession = false;
     this.#isOpening = false;
   }
@@ -379,8 +377,8 @@ export class Proposer {
   sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     const now = this.#nowUs();
     // While commands cannot leave this node, missing progress does not mean that the leader dropped them.
-    const hasNoRoom = this.#route?.noRoomAt !== undefined;
-    if (this.#hasProgress || hasNoRoom || this.#route?.isFull === true) this.#progressUs = now;
+    const hasNoRoom = this.#connection?.noRoomAt !== undefined;
+    if (this.#hasProgress || hasNoRoom || this.#connection?.isFull === true) this.#progressUs = now;
     this.#hasProgress = false;
     this.#noRoomSinceUs = hasNoRoom ? (this.#noRoomSinceUs ?? now) : undefined;
     const isUnrepairable = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
@@ -391,8 +389,8 @@ export class Proposer {
       );
     };
     if (this.#sent.toArray().some(isOver) || this.#waiting.some(isOver)) {
-      for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
-        if (isOver(operation)) this.#abandonCall(operation, "group-offline", undefined);
+      for (const proposed of [...this.#sentBatches(), ...this.#waitingBatches()])
+        if (isOver(proposed)) this.#abandonCall(proposed, "group-offline", undefined);
     }
     if (this.isBusy) this.#repeatLastBatchIfOverdue(now);
   }
@@ -418,15 +416,15 @@ export class Proposer {
    */
   fail(sent: MosaikError, unsent: MosaikError): void {
     this.#end ??= unsent;
-    const ends = this.#sentBatches().map((operation) => ({ operation, error: sent }));
-    for (const operation of this.#waitingBatches()) ends.push({ operation, error: unsent });
+    const ends = this.#sentBatches().map((proposed) => ({ proposed, error: sent }));
+    for (const proposed of this.#waitingBatches()) ends.push({ proposed, error: unsent });
     this.#sent.clear();
     this.#waiting.clear();
     this.#bytes = 0;
-    for (const { operation, error } of ends) {
-      if (operation.isAbandoned) continue;
-      operation.isAbandoned = true;
-      operation.call.onFailed(error);
+    for (const { proposed, error } of ends) {
+      if (proposed.isAbandoned) continue;
+      proposed.isAbandoned = true;
+      proposed.call.onFailed(error);
     }
   }
 
@@ -436,22 +434,22 @@ export class Proposer {
    */
   close(cause: unknown): void {
     this.#end ??= closedBeforeSending(cause);
-    if (this.#session !== undefined) this.#route?.closeSession(this.#key);
-    for (const operation of [...this.#sentBatches(), ...this.#waitingBatches()])
-      this.#abandonCall(operation, "closed", cause);
+    if (this.#session !== undefined) this.#connection?.closeSession(this.#key);
+    for (const proposed of [...this.#sentBatches(), ...this.#waitingBatches()])
+      this.#abandonCall(proposed, "closed", cause);
     this.#waiting.clear();
     this.#sent.clear();
   }
 
   /** Ends the calls up to batch `last`. They were applied, but their results never reach this node. */
-  #failWithoutResult(last: number, errorOf: (operation: ProposedBatch) => MosaikError): void {
-    for (const operation of this.#sentBatches()) {
-      if (operation.number > last) break;
-      this.#sent.delete(operation.number);
-      this.#bytes -= operation.bytes;
-      if (operation.isAbandoned) continue;
-      operation.isAbandoned = true;
-      operation.call.onFailed(errorOf(operation));
+  #failWithoutResult(last: number, errorOf: (proposed: ProposedBatch) => MosaikError): void {
+    for (const proposed of this.#sentBatches()) {
+      if (proposed.number > last) break;
+      this.#sent.delete(proposed.number);
+      this.#bytes -= proposed.bytes;
+      if (proposed.isAbandoned) continue;
+      proposed.isAbandoned = true;
+      proposed.call.onFailed(errorOf(proposed));
     }
   }
 
@@ -462,22 +460,22 @@ export class Proposer {
   #requeueForNewSession(): void {
     const later = this.#waitingBatches();
     this.#waiting.clear();
-    for (const operation of this.#sentBatches()) {
-      operation.number = 0;
-      this.#bytes -= operation.bytes;
-      if (operation.isAbandoned) continue;
-      if (operation.unsupportedBy !== undefined) {
-        operation.isAbandoned = true;
-        operation.call.onFailed(unsupported(operation.call.values, operation.unsupportedBy));
-      } else if (operation.refusedFor !== undefined) {
-        operation.isAbandoned = true;
-        operation.call.onFailed(writeRefused(operation.call.values, operation.refusedFor));
+    for (const proposed of this.#sentBatches()) {
+      proposed.number = 0;
+      this.#bytes -= proposed.bytes;
+      if (proposed.isAbandoned) continue;
+      if (proposed.unsupportedBy !== undefined) {
+        proposed.isAbandoned = true;
+        proposed.call.onFailed(unsupported(proposed.call.values, proposed.unsupportedBy));
+      } else if (proposed.refusedFor !== undefined) {
+        proposed.isAbandoned = true;
+        proposed.call.onFailed(writeRefused(proposed.call.values, proposed.refusedFor));
       } else {
-        this.#bytes += operation.bytes;
-        operation.place = this.#waiting.push(operation);
+        this.#bytes += proposed.bytes;
+        proposed.place = this.#waiting.push(proposed);
       }
     }
-    for (const operation of later) operation.place = this.#waiting.push(operation);
+    for (const proposed of later) proposed.place = this.#waiting.push(proposed);
     this.#sent = new SentBatches();
     this.#key = this.#newKey();
     this.#session = undefined;
@@ -524,7 +522,7 @@ export class Proposer {
     const batches = this.#waiting.toArray().flatMap((one) => (one instanceof CallPack ? split(one) : one));
     this.#waiting.clear();
     this.#packedCount = 0;
-    for (const operation of batches) operation.place = this.#waiting.push(operation);
+    for (const proposed of batches) proposed.place = this.#waiting.push(proposed);
     return batches;
   }
 
@@ -536,24 +534,24 @@ export class Proposer {
     const batches: NumberedBatch[] = [];
     let bytes = 0;
     let commands = 0;
-    const isHeld = this.#route?.isHeld === true;
-    for (let operation = this.#nextUnsent(); operation !== undefined; operation = this.#nextUnsent()) {
-      if (isHeld && operation.number === 0) break;
-      const batch = this.#batchOf(operation);
+    const isHeld = this.#connection?.isHeld === true;
+    for (let proposed = this.#nextUnsent(); proposed !== undefined; proposed = this.#nextUnsent()) {
+      if (isHeld && proposed.number === 0) break;
+      const batch = this.#batchOf(proposed);
       commands += batch.count;
       const isFull = bytes + bytesOf(batch) > FRAME_BYTES_MAX || commands > FRAME_COMMANDS_MAX;
       if (batches.length > 0 && isFull) break;
-      if (operation.number === 0) {
-        if (!(operation instanceof CallPack)) {
-          const support = operation.call.support?.(false) ?? "agreed";
+      if (proposed.number === 0) {
+        if (!(proposed instanceof CallPack)) {
+          const support = proposed.call.support?.(false) ?? "agreed";
           if (support === "waiting") break;
           if (support !== "agreed") {
-            this.#rejectUnsentCall(operation, support);
+            this.#rejectUnsentCall(proposed, support);
             continue;
           }
         }
-        this.#assignNumber(operation);
-        assert(operation.number === batch.number, "a batch must be sent with the next number of its session");
+        this.#assignNumber(proposed);
+        assert(proposed.number === batch.number, "a batch must be sent with the next number of its session");
       }
       batches.push(batch);
       bytes += bytesOf(batch) + 8;
@@ -564,19 +562,19 @@ export class Proposer {
   }
 
   /** The next batch to send of this call or pack, with the number that it has or is about to get. */
-  #batchOf(operation: Proposed): NumberedBatch {
-    const first = operation.number === 0 ? this.#sent.next : operation.number;
-    if (operation instanceof CallPack) return operation.batchOf(first, Math.max(0, this.#sentUpTo + 1 - first));
-    const { count, bytes, start, end } = operation.call.batch;
+  #batchOf(proposed: Proposed): NumberedBatch {
+    const first = proposed.number === 0 ? this.#sent.next : proposed.number;
+    if (proposed instanceof CallPack) return proposed.batchOf(first, Math.max(0, this.#sentUpTo + 1 - first));
+    const { count, bytes, start, end } = proposed.call.batch;
     return { number: first, count, bytes, start, end };
   }
 
-  /** The first batch that the current route has not carried. */
+  /** The first batch that the current connection has not carried. */
   #nextUnsent(): Proposed | undefined {
     const sent = this.#sent;
     for (let number = Math.max(sent.first, this.#sentUpTo + 1); number < sent.next; number++) {
-      const operation = sent.get(number);
-      if (operation !== undefined) return operation;
+      const proposed = sent.get(number);
+      if (proposed !== undefined) return proposed;
     }
     return this.#waiting.first;
   }
@@ -586,42 +584,42 @@ export class Proposer {
     return place !== undefined && this.#waiting.remove(place);
   }
 
-  #assignNumber(operation: Proposed): void {
+  #assignNumber(proposed: Proposed): void {
     if (this.#sent.size === 0) this.#progressUs = this.#nowUs();
-    const wasWaiting = this.#removeFromWaiting(operation);
+    const wasWaiting = this.#removeFromWaiting(proposed);
     assert(wasWaiting, "only a waiting call can get a number");
-    operation.number = this.#sent.add(operation);
-    if (!(operation instanceof CallPack)) return;
-    this.#packedCount -= operation.size - 1;
-    for (let count = operation.size; count > 1; count--) this.#sent.add(operation);
+    proposed.number = this.#sent.add(proposed);
+    if (!(proposed instanceof CallPack)) return;
+    this.#packedCount -= proposed.size - 1;
+    for (let count = proposed.size; count > 1; count--) this.#sent.add(proposed);
   }
 
   /** Fails an unsent call, because some members cannot apply it or this node may not write. */
-  #rejectUnsentCall(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
-    assert(operation.number === 0, "a call that was sent cannot fail as not applied");
-    this.#removeFromWaiting(operation);
-    this.#bytes -= operation.bytes;
-    operation.isAbandoned = true;
-    operation.call.onFailed(reason instanceof Error ? reason : unsupported(operation.call.values, reason));
+  #rejectUnsentCall(proposed: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
+    assert(proposed.number === 0, "a call that was sent cannot fail as not applied");
+    this.#removeFromWaiting(proposed);
+    this.#bytes -= proposed.bytes;
+    proposed.isAbandoned = true;
+    proposed.call.onFailed(reason instanceof Error ? reason : unsupported(proposed.call.values, reason));
   }
 
-  #abandonCall(operation: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
-    if (operation.isAbandoned) return;
-    const support = code === "group-offline" && cause === undefined ? operation.call.support?.(true) : undefined;
-    if (operation.number === 0 && typeof support === "object") return this.#rejectUnsentCall(operation, support);
-    operation.isAbandoned = true;
-    if (this.#removeFromWaiting(operation)) {
-      assert(operation.number === 0, "a waiting call cannot be in a session");
-      this.#bytes -= operation.bytes;
-      const { values } = operation.call;
-      const path = cause === undefined ? this.#route?.noRoomAt : undefined;
-      if (code === "closed") operation.call.onFailed(closedBeforeSending(cause));
-      else if (path !== undefined) operation.call.onFailed(storageFull(values, path));
-      else if (cause === undefined && this.#route?.isHeld === true) operation.call.onFailed(heldForCopy(values));
-      else operation.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
-    } else if (this.#sent.get(operation.number) !== undefined) {
+  #abandonCall(proposed: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
+    if (proposed.isAbandoned) return;
+    const support = code === "group-offline" && cause === undefined ? proposed.call.support?.(true) : undefined;
+    if (proposed.number === 0 && typeof support === "object") return this.#rejectUnsentCall(proposed, support);
+    proposed.isAbandoned = true;
+    if (this.#removeFromWaiting(proposed)) {
+      assert(proposed.number === 0, "a waiting call cannot be in a session");
+      this.#bytes -= proposed.bytes;
+      const { values } = proposed.call;
+      const path = cause === undefined ? this.#connection?.noRoomAt : undefined;
+      if (code === "closed") proposed.call.onFailed(closedBeforeSending(cause));
+      else if (path !== undefined) proposed.call.onFailed(storageFull(values, path));
+      else if (cause === undefined && this.#connection?.isHeld === true) proposed.call.onFailed(heldForCopy(values));
+      else proposed.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
+    } else if (this.#sent.get(proposed.number) !== undefined) {
       const offline = code === "group-offline" ? this.#offline() : undefined;
-      operation.call.onFailed(outcomeUnknown(this.#makeReceipt(operation), operation.call.values, cause, offline));
+      proposed.call.onFailed(outcomeUnknown(this.#makeReceipt(proposed), proposed.call.values, cause, offline));
     }
   }
 

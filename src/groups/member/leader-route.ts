@@ -64,7 +64,7 @@ export class LeaderRoute {
 
   #routeToSelf(raftNode: RaftNode): void {
     this.#reads.setRoute((request) => raftNode.duties.read((index) => this.#reads.onReply(request, index)));
-    this.#proposer.setRoute({
+    this.#proposer.setConnection({
       isFull: false,
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
@@ -95,7 +95,7 @@ export class LeaderRoute {
 
   #routeToPeer(connection: MemberConnection, raftNode: RaftNode | undefined): void {
     this.#reads.setRoute((request) => connection.send({ type: "read", request }));
-    this.#proposer.setRoute({
+    this.#proposer.setConnection({
       get isFull() {
         return connection.isSlow;
       },
@@ -112,7 +112,7 @@ export class LeaderRoute {
   }
 
   #clearRoute(): void {
-    this.#proposer.setRoute(undefined);
+    this.#proposer.setConnection(undefined);
     this.#reads.setRoute(undefined);
   }
 }
