@@ -20,11 +20,6 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
 import type { ObserverLevel } from "../peers/member-status-codec.ts";
 
-/*
- * Members and peers of older releases may run next to newer ones, which must stay compatible with them. In identifiers, "released" means 0.1.0.
- * See `docs/internals/compatibility.md`.
- */
-
 export interface CommandCompatibilityOptions {
   readonly own: Support;
   /** The state machine is part of mosaik, so its version depends on the release. */

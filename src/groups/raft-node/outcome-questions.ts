@@ -1,7 +1,7 @@
 import { TICK_MS } from "../driver/ticks.ts";
 import type { CommandPlace } from "../log/failure-records.ts";
-import { FORMAT_OF_0_1_0 } from "../log/version-agreement.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
+import { isVersion010 } from "../peers/peer-release.ts";
 import type { FailedCommand } from "../replica/replica.ts";
 
 /** A member is unreachable if it does not answer within this time. */
@@ -86,17 +86,17 @@ export class OutcomeQuestions<F extends FailedCommand> {
     if (inquiry === undefined) return;
     const { failures, waitingFor } = inquiry;
     for (const [connection, sinceTick] of waitingFor) {
-      const isVersion010 = connection.machine?.format === FORMAT_OF_0_1_0;
-      const applied = isVersion010 && failures.find(({ position }) => connection.status.position >= position);
+      const isLegacy = isVersion010(connection);
+      const applied = isLegacy && failures.find(({ position }) => connection.status.position >= position);
       if (applied) {
         this.#inFlight.delete(request);
         return this.#options.onApplied(applied);
       }
-      const ticks = isVersion010 ? ANSWER_TICKS_OF_0_1_0 : ANSWER_TICKS;
+      const ticks = isLegacy ? ANSWER_TICKS_OF_0_1_0 : ANSWER_TICKS;
       const { position } = connection.status;
       if (this.#tick - sinceTick < ticks && this.#stuck.get(connection) !== position) continue;
       waitingFor.delete(connection);
-      if (isVersion010) this.#stuck.set(connection, position);
+      if (isLegacy) this.#stuck.set(connection, position);
     }
     if (waitingFor.size > 0) return;
     this.#inFlight.delete(request);
