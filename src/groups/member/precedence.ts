@@ -1,3 +1,4 @@
+import { HOW_TO_DISCARD } from "../diagnostics/offline-reason.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { isYielding } from "../formation/successors.ts";
@@ -5,7 +6,6 @@ import type { PrecedenceStatus } from "../peers/precedence-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { DeployReadiness } from "./deploy-readiness.ts";
-import { HOW_TO_DISCARD } from "./offline-reason.ts";
 
 /** A member that has just joined sees a successor before it hears from its own leader. */
 const QUIET_MS = 1_000;
