@@ -2,7 +2,7 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 export interface CatchUpState {
   readonly leader: PeerId;
@@ -13,7 +13,10 @@ export interface CatchUpState {
 }
 
 /** The highest commit index of this member and the connected ones. */
-export function highestCommitOf({ commit, incarnation }: RaftNode, connections: readonly MemberConnection[]): Index {
+export function highestCommitOf(
+  { commit, incarnation }: DiagnosedNode,
+  connections: readonly MemberConnection[],
+): Index {
   let highest = commit;
   for (const { status } of connections)
     if (status.incarnation === incarnation) highest = Math.max(highest, status.index);
@@ -27,7 +30,7 @@ export function highestCommitOf({ commit, incarnation }: RaftNode, connections: 
  * @returns undefined unless the member knows of a different one that serves
  */
 export function catchUpStateOf(
-  raftNode: RaftNode,
+  raftNode: DiagnosedNode,
   connections: readonly MemberConnection[],
   isObserver: boolean,
 ): CatchUpState | undefined {

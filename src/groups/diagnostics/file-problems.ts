@@ -1,8 +1,7 @@
 import type { GroupProblems } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { FileProgress } from "../catch-up/file-source.ts";
-import type { AttachedFile } from "../raft-node/attached-file.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedFile, DiagnosedNode } from "./diagnosed-member.ts";
 import type { OfflineReason } from "./offline-reason.ts";
 
 const MiB = 1024 * 1024;
@@ -13,7 +12,7 @@ export interface FileProblemsOptions {
   readonly group: string;
   readonly problems: GroupProblems;
   readonly selfId: PeerId;
-  readonly raftNode: () => Pick<RaftNode, "file" | "writeHold"> | undefined;
+  readonly raftNode: () => Pick<DiagnosedNode, "file" | "writeHold"> | undefined;
   readonly describe: (peer: PeerId) => string;
 }
 
@@ -64,7 +63,7 @@ export class FileProblems {
     this.#isDamaged = damage !== undefined;
   }
 
-  get #file(): AttachedFile | undefined {
+  get #file(): DiagnosedFile | undefined {
     return this.#options.raftNode()?.file;
   }
 

@@ -1,21 +1,22 @@
 import { describePeer } from "../../discovery/index.ts";
-import { DEPLOY_QUIET_MS, type GroupState, isError } from "../../env/index.ts";
+import { DEPLOY_QUIET_MS, type GroupState, isError, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { CustomStoreCalls, IncarnationId } from "../../storage/index.ts";
+import type { CustomStoreCalls } from "../../storage/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
 import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
-import type { GroupFormation } from "../formation/group-formation.ts";
+import type { NoLeaderReason } from "../driver/proposer-errors.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { OwningMember } from "../raft-node/member-interface.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
+import type { MachineFailure } from "../replica/replica.ts";
 import { DelayedVersion } from "./delayed-version.ts";
+import type { DiagnosedMember } from "./diagnosed-member.ts";
 import { FileProblems } from "./file-problems.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import { OfflineDiagnosis } from "./offline-diagnosis.ts";
-import { HOW_TO_DISCARD, type OfflineReason } from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
+import { SplitBrain } from "./split-brain.ts";
 import { TwoVoterWarning } from "./two-voter-warning.ts";
 import { RESTART_QUIET_MS, VoterHealth } from "./voter-health.ts";
 import { ZoneMajority } from "./zone-majority.ts";
@@ -29,23 +30,10 @@ export interface HealthOptions
   extends MemberOptions,
     Pick<MemberContext, "compatibility" | "connections" | "roles" | "diskSpace"> {
   readonly group: string;
-  readonly member: OwningMember;
-  readonly formation: Pick<
-    GroupFormation,
-    | "restore"
-    | "wait"
-    | "lostStore"
-    | "isRestoring"
-    | "isUndecided"
-    | "isUnformed"
-    | "isDormant"
-    | "isLeaderlessForLong"
-  >;
+  readonly member: DiagnosedMember;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
-  /** Other incarnations of this group that serve too. */
-  readonly rivals: () => readonly IncarnationId[];
 }
 
 /**
@@ -57,8 +45,8 @@ export interface HealthOptions
 export class Health {
   readonly lastVoters: LastVoters;
   readonly lagging: LaggingVoters;
+  readonly splitBrain: SplitBrain;
   readonly #options: HealthOptions;
-  readonly #rivals = new Set<IncarnationId>();
   readonly #voters: VoterHealth;
   readonly #diagnosis: OfflineDiagnosis;
   readonly #roleProblems: RoleProblems;
@@ -77,6 +65,7 @@ export class Health {
     this.#fileProblems = new FileProblems({ ...options, describe, raftNode: () => options.member.raftNode });
     this.lastVoters = new LastVoters(options);
     this.lagging = new LaggingVoters(options);
+    this.splitBrain = new SplitBrain(options, describe);
     this.#pair = new TwoVoterWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
     this.#zoneMajority = new ZoneMajority(options, describe);
@@ -93,9 +82,9 @@ export class Health {
 
   /** See `GroupFormation.isDormant`. A new member's log names no voters, so it uses those that other members report. */
   get isDormant(): boolean {
-    const { member, formation } = this.#options;
+    const { member } = this.#options;
     const newer = member.raftNode && this.lastVoters.newerThan(member.raftNode);
-    return formation.isDormant(newer?.map((voter) => voter.member));
+    return member.formation.isDormant(newer?.map((voter) => voter.member));
   }
 
   /** This member is offline, although its group has a leader that serves. */
@@ -134,12 +123,35 @@ export class Health {
   }
 
   /** The reason why this member is not online. */
-  get offline(): OfflineReason {
-    return this.#diagnosis.reason;
+  get offline(): NoLeaderReason {
+    const { member } = this.#options;
+    const reason = member.precedence.reason ?? member.unreachableLeader.reason;
+    if (reason !== undefined) return { state: member.state, reason };
+    const { text, isCatchingUp } = this.#diagnosis.reason;
+    return { state: member.state, reason: text, ...(isCatchingUp && { isCatchingUp }) };
+  }
+
+  /** The `cause` for calls that timed out. Undefined once this member is ready. */
+  get offlineError(): MosaikError | undefined {
+    const { member } = this.#options;
+    if (member.isReady && member.state === "online") return undefined;
+    const { state, reason } = this.offline;
+    const text = state === "online" && !member.precedence.isOutranked ? this.#waitingForVote : reason;
+    return mosaikError("group-offline", text, { details: { state }, hidden: { rejected: [] } });
+  }
+
+  /** This member's role, for the simulator's timeline. Undefined once it closes. */
+  get roleText(): string | undefined {
+    const { state, raftNode } = this.#options.member;
+    if (state === "closed") return undefined;
+    if (raftNode?.leads === true) return `leader in term ${raftNode.term}`;
+    if (state !== "online") return state;
+    if (this.#options.isObserver) return "observer";
+    return raftNode?.role === "voter" ? "follower" : "learner";
   }
 
   /** The reason why an online member is not ready. */
-  get waitingForVote(): string {
+  get #waitingForVote(): string {
     const name = `\`${this.#options.group}\``;
     return `this member is waiting to be promoted to voter in group ${name}: keep the other members running until this node is ready`;
   }
@@ -154,13 +166,13 @@ export class Health {
     const { problems } = this.#options;
     this.#voters.refresh();
     if (state !== "online" || isReady || this.#options.isObserver) problems.end("waiting", "vote");
-    else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
+    else problems.begin("waiting", "vote", this.#waitingForVote, { quietMs: VOTE_QUIET_MS });
     // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
     const leader = this.#options.member.raftNode?.leader;
     const isLed = leader !== undefined && leader !== this.#options.selfId && !this.missingVoters.includes(leader);
     const isCutOff = leader !== undefined && !isLed && !this.#options.isObserver && !this.#voters.hasMajority;
     const isOffline = state !== undefined && (state !== "online" || isCutOff);
-    const reason = isOffline ? this.offline : undefined;
+    const reason = isOffline ? this.#diagnosis.reason : undefined;
     const text = reason?.text ?? "";
     // A separate key restarts the quiet time, so that an election during a long copy is not logged.
     if (reason?.isCatchingUp === true) problems.begin("waiting", "catch-up", text, { quietMs: DEPLOY_QUIET_MS });
@@ -190,7 +202,7 @@ export class Health {
     if (state === "online") this.#logVersionSwitch();
     if (!this.#options.isObserver) this.#delayedVersion.refresh();
     if (!this.#options.isObserver) this.#zoneMajority.refresh(this.#options.member.raftNode);
-    this.#reportSplitBrain();
+    this.splitBrain.refresh();
     this.#reportDiskProblem();
     this.#fileProblems.refresh(text);
     this.lagging.refresh(state && this.#options.member.raftNode, (voter) => this.#voters.isReachable(voter));
@@ -226,6 +238,24 @@ export class Health {
     problems.begin("storage-full", "", text, { fields: { cause } });
   }
 
+  reportMachineFailure({ position, command, cause, neededBuild }: MachineFailure): void {
+    const { logger, problems, group } = this.#options;
+    const reason = neededBuild ?? "the state machine failed";
+    const text = `${reason}. This member still stores the log and votes, but cannot serve requests`;
+    logger.error({ group, position, command, cause }, text);
+    problems.begin("ended", "machine", `group \`${group}\`: ${text}`, { isLogged: true });
+  }
+
+  /** Drops the problems of a member that has ended. @param cause - undefined after a graceful shutdown */
+  reportEnd(cause: MosaikError | undefined): void {
+    const { problems, group } = this.#options;
+    problems.forget();
+    if (cause === undefined) return;
+    const text = `this node's member of group \`${group}\` has failed: ${cause.message}`;
+    const fix = "fix the cause, then restart the node or call `join` again";
+    problems.begin("ended", "", `${text}; ${fix}`, { isLogged: true });
+  }
+
   /** Notes how a connection to a member ended. */
   recordClosed(peer: PeerId, close: LinkClose): void {
     this.#voters.recordClosed(peer, close);
@@ -242,28 +272,6 @@ export class Health {
     events?.add({ type: "leader", group, leader, term });
     const who = leader === selfId ? "this node" : this.#peerDisplayName(leader);
     logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
-  }
-
-  #reportSplitBrain(): void {
-    const { problems, group, connections } = this.#options;
-    const rivals = this.#options.rivals();
-    for (const gone of [...this.#rivals].filter((one) => !rivals.includes(one))) {
-      this.#rivals.delete(gone);
-      problems.end("rival", gone);
-    }
-    for (const theirs of rivals) {
-      this.#rivals.add(theirs);
-      const there = connections.all.find(({ status }) => status.incarnation === theirs);
-      const who = there === undefined ? "elsewhere" : `on ${this.#peerDisplayName(there.peer)}`;
-      const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#options.member.raftNode?.incarnation} here, ${theirs} ${who}`;
-      const fix = `choose an incarnation to drop, then ${HOW_TO_DISCARD}`;
-      const hasLeader = connections.all.some(
-        ({ status }) => status.incarnation === theirs && status.leader !== undefined,
-      );
-      const stale = `group \`${group}\` has a second incarnation ${who}, which has no leader (${theirs}): follow the advice of that node's \`no-quorum\` problem`;
-      const isServing = this.#options.member.raftNode?.leader !== undefined;
-      problems.begin("rival", theirs, isServing && !hasLeader ? stale : `${both}; ${fix}`, { isLogged: true });
-    }
   }
 
   #peerDisplayName(peer: PeerId): string {

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index, MemberId } from "../../raft/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 const STALLED_MS = 30_000;
 /** A longer gap between two checks means that this process was frozen, which proves nothing about the others. */
@@ -50,13 +50,13 @@ export class LaggingVoters {
   }
 
   /** @param isReachable - an unreachable voter is reported as lost instead, and its time does not count */
-  refresh(raftNode: RaftNode | undefined, isReachable: (voter: MemberId) => boolean): void {
+  refresh(raftNode: DiagnosedNode | undefined, isReachable: (voter: MemberId) => boolean): void {
     const nowMs = this.#context.env.clock.monotonicMs();
     const elapsedMs = Math.min(nowMs - this.#checkedMs, CHECK_GAP_MS_MAX);
     this.#checkedMs = nowMs;
     const behind = raftNode === undefined ? new Map<MemberId, Index>() : this.#votersBehind(raftNode);
     for (const [voter, { index }] of this.#lags) if (behind.get(voter) !== index) this.#lags.delete(voter);
-    if (raftNode !== undefined) this.onSnapshotProgress(raftNode.self, raftNode.snapshotSteps);
+    if (raftNode !== undefined) this.onSnapshotProgress(raftNode.self, raftNode.history.snapshots.progress.steps);
     const stalled: PeerId[] = [];
     for (const [voter, index] of behind) {
       const lag = this.#lags.get(voter);
@@ -69,7 +69,7 @@ export class LaggingVoters {
   }
 
   /** The watched voters that lack entries, each with the last one that it has stored. */
-  #votersBehind({ driver: { raft }, role, self, incarnation }: RaftNode): ReadonlyMap<MemberId, Index> {
+  #votersBehind({ driver: { raft }, role, self, incarnation }: DiagnosedNode): ReadonlyMap<MemberId, Index> {
     const behind = new Map<MemberId, Index>();
     for (const { member, match } of raft.progress()) if (match < raft.last.index) behind.set(member, match);
     const stored = Math.min(raft.durable, raft.commit);

@@ -3,7 +3,7 @@ import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberFrame } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 type Report = MemberFrame & { type: "last-voters" };
 
@@ -21,7 +21,7 @@ export class LastVoters {
   }
 
   /** Voters that were connected under a leader know each other, but a learner may still have been catching up when that leader was lost. */
-  onLeader(raftNode: RaftNode | undefined): void {
+  onLeader(raftNode: DiagnosedNode | undefined): void {
     const hadLeader = this.#hadLeader;
     this.#hadLeader = raftNode?.leader !== undefined;
     if (!hadLeader || this.#hadLeader || raftNode?.role !== "voter") return;
@@ -30,7 +30,7 @@ export class LastVoters {
   }
 
   /** Does nothing while there is a leader. */
-  sendTo(connection: MemberConnection, raftNode: RaftNode | undefined): void {
+  sendTo(connection: MemberConnection, raftNode: DiagnosedNode | undefined): void {
     if (raftNode === undefined || raftNode.leader !== undefined || !raftNode.isOpen) return;
     const voters = raftNode.voters.map((member) => {
       return { member, name: this.#context.knownVoters.get(peerOf(member))?.name ?? "" };
@@ -48,7 +48,7 @@ export class LastVoters {
   }
 
   /** The voters in the newest log of a connected member. Undefined if there is a leader, or if this member's own log is the newest. */
-  newerThan({ incarnation, leader, driver }: RaftNode): Report["voters"] | undefined {
+  newerThan({ incarnation, leader, driver }: DiagnosedNode): Report["voters"] | undefined {
     if (leader !== undefined) return undefined;
     let newest: Report | undefined;
     for (const connection of this.#context.connections.all) {

@@ -41,7 +41,8 @@ export class OfflineDiagnosis {
   }
 
   get reason(): OfflineReason {
-    const { formation, directory, groupId } = this.#options;
+    const { directory, groupId } = this.#options;
+    const { formation } = this.#options.member;
     const reason = this.#outdatedReason ?? this.#offlineCause;
     const mayBeDeploy = formation.isUnformed && directory.peers().length > directory.inGroup(groupId).length;
     return mayBeDeploy && reason.code === "waiting" ? { ...reason, text: reason.text + NEW_GROUP_ADVICE } : reason;
@@ -90,7 +91,7 @@ export class OfflineDiagnosis {
     const { isUnfit } = this.#options.member.status();
     const reason = whyOffline({
       isOnline: this.#options.member.raftNode?.isOnline === true,
-      mayBeElecting: this.#voters.isLogOutdated && !this.#options.formation.isLeaderlessForLong,
+      mayBeElecting: this.#voters.isLogOutdated && !this.#options.member.formation.isLeaderlessForLong,
       followsVoter: isObserver && this.#followsVoter,
       hasNeverForming: eligible.some(({ status }) => status.neverForms === true),
       group,
@@ -109,7 +110,7 @@ export class OfflineDiagnosis {
       isUnfit,
       isSearching: !directory.isBootstrapped,
     });
-    const { silent } = this.#options.formation.wait;
+    const { silent } = this.#options.member.formation.wait;
     return silent.length === 0 ? reason : { ...reason, text: `${reason.text}. ${noAnswerFrom(silent)}` };
   }
 
@@ -125,7 +126,7 @@ export class OfflineDiagnosis {
 
   /** A discarded store looks like a deleted one, but a damaged store leaves a mark. */
   get #mayBeDiscarded(): boolean {
-    const { isLost, peers } = this.#options.formation.lostStore;
+    const { isLost, peers } = this.#options.member.formation.lostStore;
     return !isLost && peers.size === 0 && this.#voters.isQuorumWiped;
   }
 
@@ -135,7 +136,8 @@ export class OfflineDiagnosis {
 
   /** The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was refused. */
   get #formingWaitReason(): OfflineReason | undefined {
-    const { group, expect, neverForms, formation, connections, roles } = this.#options;
+    const { group, expect, neverForms, connections, roles } = this.#options;
+    const { formation } = this.#options.member;
     if (formation.isUndecided) return { code: "waiting", text: undecidedText(group) };
     if (expect === undefined || this.#options.roleProblems.barrier !== undefined) return undefined;
     if (formation.restore.reason?.isRefused === true) return undefined;
@@ -158,7 +160,8 @@ export class OfflineDiagnosis {
 
   /** Undefined while the group is being restored, or if this member is about to join it. */
   get #lostStoreReason(): OfflineReason | undefined {
-    const { group, formation, connections, runtime } = this.#options;
+    const { group, connections, runtime } = this.#options;
+    const { formation } = this.#options.member;
     if (formation.restore.isWaiting || connections.all.some(({ status }) => status.isRestoring || status.isOpen))
       return undefined;
     return { code: "store-lost", text: storeLostText(group, formation.lostStore.path, runtime.file?.previousPath) };
@@ -166,7 +169,8 @@ export class OfflineDiagnosis {
 
   /** Set if this member lost its store, and has found members of its group, but no leader. */
   get lostWithoutQuorumText(): string | undefined {
-    const { group, formation, member, runtime, isObserver } = this.#options;
+    const { group, member, runtime, isObserver } = this.#options;
+    const { formation } = member;
     const isStranded = member.raftNode !== undefined && formation.isLeaderlessForLong && !isObserver;
     return isStranded && formation.lostStore.isLost
       ? lostWithoutQuorumText(group, runtime.file?.previousPath)
@@ -175,7 +179,7 @@ export class OfflineDiagnosis {
 
   /** The reason to wait if this or another member has a backup to restore. */
   get #restoreWaitReason(): OfflineReason | undefined {
-    const here = this.#options.formation.restore.reason;
+    const here = this.#options.member.formation.restore.reason;
     if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
     const self = this.#selfStatus();
     const other = this.#options.connections.all.find((connection) => restoresBefore(connection, self));

@@ -9,7 +9,7 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
 import type { RolePermissions } from "../peers/role-permissions.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
-import type { OwningMember } from "../raft-node/member-interface.ts";
+import type { DiagnosedMember } from "./diagnosed-member.ts";
 
 /** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
 const QUIET = { quietMs: 10_000 };
@@ -26,7 +26,7 @@ export interface RoleProblemsOptions {
   readonly problems: GroupProblems;
   readonly connections: MemberConnections;
   readonly runtime: Pick<MachineRuntime, "file">;
-  readonly member: OwningMember;
+  readonly member: DiagnosedMember;
   readonly describe: (peer: PeerId) => string;
 }
 

@@ -1,5 +1,5 @@
 import type { MemberContext } from "../driver/member-context.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 /** A group of three passes through two members while it forms, and in a rolling deploy. That takes less than this. */
 const SETTLED_US = 120_000_000;
@@ -33,7 +33,7 @@ export class TwoVoterWarning {
   }
 
   /** Called once a second while `isPending`. */
-  refresh(raftNode: RaftNode | undefined): void {
+  refresh(raftNode: DiagnosedNode | undefined): void {
     const { env, logger, group, expect } = this.#context;
     const nowUs = env.clock.monotonicUs();
     this.#sinceUs =
@@ -47,7 +47,7 @@ export class TwoVoterWarning {
   }
 
   /** The leader keeps the number of voters odd if it can, so the second member may be a learner. */
-  #hasTwoEligibleMembers({ voters, incarnation }: RaftNode): boolean {
+  #hasTwoEligibleMembers({ voters, incarnation }: DiagnosedNode): boolean {
     const { connections, roles, maxVoters, isObserver } = this.#context;
     if (isObserver || voters.length > 2 || (voters.length === 1 && maxVoters < 3)) return false;
     const others = connections.all.filter(

@@ -5,7 +5,7 @@ import type { MemberId } from "../../raft/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
 const BOB = "bob" as MemberId;
@@ -19,7 +19,7 @@ function silentSeconds(answers: readonly number[], until: number): readonly numb
   for (; second <= until; second++) {
     const last = answers.filter((answer) => answer <= second).at(-1) ?? 0;
     const progress = () => [{ member: BOB, silentTicks: ((second - last) * 1_000) / TICK_MS }];
-    const raftNode = { isLeader: true, voters: [BOB], driver: { raft: { progress } } } as unknown as RaftNode;
+    const raftNode = { isLeader: true, voters: [BOB], driver: { raft: { progress } } } as unknown as DiagnosedNode;
     voters.refresh(raftNode, [{ member: BOB, link: { receivedBytes: 0 } } as MemberConnection]);
     if (voters.has(BOB)) found.push(second);
   }

@@ -3,7 +3,7 @@ import type { MemberId } from "../../raft/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 /** Voters answer every heartbeat. One counts as unresponsive after both this time and this many heartbeats. */
 const HEARTBEATS_SILENT = { ms: 2_000, count: 4 };
@@ -60,7 +60,7 @@ export class UnresponsiveVoters {
   }
 
   /** Called at least once a second, unless the group hibernates. */
-  refresh(raftNode: RaftNode | undefined, connections: readonly MemberConnection[]): void {
+  refresh(raftNode: DiagnosedNode | undefined, connections: readonly MemberConnection[]): void {
     const nowUs = this.#clock.monotonicUs();
     const wasFrozen = nowUs - this.#checkedUs > CHECKS_MAX_US;
     const wereSilent = [...this.#heard.keys()].filter((voter) => this.has(voter));

@@ -5,7 +5,7 @@ import { zonesOf } from "../leader/member-zones.ts";
 import { FLOOR_MIN } from "../leader/voter-change-rule.ts";
 import { criticalZone, type Zones } from "../leader/zone-rule.ts";
 import { peerOf } from "../log/member-id.ts";
-import type { RaftNode } from "../raft-node/raft-node.ts";
+import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 type Context = Pick<MemberContext, "env" | "problems" | "connections" | "roles" | "zone" | "maxVoters"> & {
   readonly group: string;
@@ -25,7 +25,7 @@ export class ZoneMajority {
     this.#describe = describe;
   }
 
-  refresh(raftNode: RaftNode | undefined): void {
+  refresh(raftNode: DiagnosedNode | undefined): void {
     const { env, problems, group } = this.#context;
     const zones: Zones = raftNode === undefined ? new Map() : zonesOf(this.#context, raftNode);
     const voters = raftNode?.voters ?? [];

@@ -1,6 +1,11 @@
+import type { Raft } from "../../raft/index.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { Seen } from "./formation-rules.ts";
 import { holdsAllCommands, isNewer } from "./successor-rule.ts";
+
+type LogHolder = Pick<RaftNode, "incarnation" | "isLeader" | "leader"> & {
+  readonly driver: { readonly raft: Pick<Raft, "base" | "last" | "entry"> };
+};
 
 /**
  * The connected members of incarnations that were recovered from this one, and that cover all commands of this member.
@@ -8,7 +13,7 @@ import { holdsAllCommands, isNewer } from "./successor-rule.ts";
  * A leader's uncommitted commands may still be acknowledged, so the successor must hold those too, and it must serve. For any other member, a log that
  * Raft's election rule does not rank above the recovered one is enough.
  */
-export function successorsOf(raftNode: RaftNode, others: readonly Seen[]): readonly Seen[] {
+export function successorsOf(raftNode: LogHolder, others: readonly Seen[]): readonly Seen[] {
   const { incarnation, isLeader, driver } = raftNode;
   return others.filter(({ status }) => {
     if (status.origins.length === 0 || !status.isOpen || status.incarnation === incarnation) return false;
@@ -20,7 +25,7 @@ export function successorsOf(raftNode: RaftNode, others: readonly Seen[]): reado
 }
 
 /** True if this member is about to join a successor. A member that follows a leader leaves the decision to that leader. */
-export function isYielding(raftNode: RaftNode, others: readonly Seen[]): boolean {
+export function isYielding(raftNode: LogHolder, others: readonly Seen[]): boolean {
   if (successorsOf(raftNode, others).length === 0) return false;
   const { leader, isLeader, incarnation } = raftNode;
   if (isLeader || leader === undefined) return true;

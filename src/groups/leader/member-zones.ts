@@ -8,7 +8,7 @@ interface Membership {
   readonly self: MemberId;
   readonly incarnation: IncarnationId;
   readonly voters: readonly MemberId[];
-  readonly duties: { readonly history: MemberHistory; readonly floor: number };
+  readonly duties: { readonly history: Pick<MemberHistory, "isVolatile" | "zonesOf">; readonly floor: number };
 }
 
 /** The zones of this member and of the possible voters. A voter that is down counts with the zone that it last reported, if this member has seen it. */

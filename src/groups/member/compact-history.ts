@@ -18,7 +18,10 @@ const MESSAGES: Readonly<Record<CompactionFailure, string>> = {
   timeout: "the compaction did not finish before the deadline: call it again with a higher `timeoutMs`",
 };
 
-type Member = Pick<GroupMember, "raftNode" | "reads" | "sendSoon" | "failure" | "offline" | "beforeCompaction">;
+type Member = Pick<
+  GroupMember,
+  "raftNode" | "reads" | "sendSoon" | "failure" | "health" | "state" | "beforeCompaction"
+>;
 
 export interface CompactionOptions {
   readonly force: boolean;
@@ -39,7 +42,7 @@ export async function compactHistory(
   const isCurrent = await waitUntilCurrent(member.reads, endMs * 1_000, options.signal);
   options.signal.throwIfAborted();
   const { raftNode } = member;
-  if (!isCurrent || raftNode === undefined) throw member.failure ?? offline(member, member.offline.reason);
+  if (!isCurrent || raftNode === undefined) throw member.failure ?? offline(member, member.health.offline.reason);
   const limit = { timeoutMs: Math.max(1, endMs - clock.monotonicMs()), signal: options.signal };
   const isDone = await tryWithin(context.env, limit, async (signal) => {
     // The snapshot needs the other half.
@@ -123,7 +126,7 @@ function failed(reason: CompactionFailure, cause?: unknown): MosaikError {
   return mosaikError("compaction-failed", MESSAGES[reason], { details: { reason }, cause });
 }
 
-function offline({ offline: { state } }: Member, reason: string): MosaikError {
+function offline({ state }: Member, reason: string): MosaikError {
   return mosaikError("group-offline", `the log was not compacted: ${reason}`, {
     outcome: "not-applied",
     details: { state },

@@ -6,6 +6,7 @@ import type { GroupMember } from "./group-member.ts";
 /** The state of a member as plain JSON, for `inspect()`. Applications read its keys, so they do not follow renames in the code. */
 export function inspectMember(member: GroupMember): object {
   const { raftNode, connections, proposer, reads, events } = member;
+  const snapshots = raftNode?.history.snapshots;
   return {
     state: member.state,
     ...shown(member.status()),
@@ -18,8 +19,8 @@ export function inspectMember(member: GroupMember): object {
     raft: raftNode?.driver.raft.status(),
     isHibernating: raftNode?.hibernation.isAsleep ?? false,
     following: raftNode?.following,
-    snapshots: { ...raftNode?.snapshotCounts },
-    differences: raftNode?.differences ?? [],
+    snapshots: snapshots === undefined ? {} : { ...snapshots.counts, isPending: snapshots.snapshotter.isPending },
+    differences: raftNode?.history.comparison.found ?? [],
     commandsInDoubt: raftNode?.inDoubt.kept ?? [],
     commands: proposer.pending,
     reads: reads.pending,
@@ -33,7 +34,7 @@ export function inspectMember(member: GroupMember): object {
       queuedBytes: link.queuedBytes,
     })),
     predecessor: events.predecessor,
-    rivals: events.rivals,
+    rivals: member.health.splitBrain.rivals,
     counters: { ...events.counters },
   };
 }
