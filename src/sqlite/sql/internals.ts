@@ -1,4 +1,7 @@
-/** What SQLite has no public function for. The addresses and offsets are those of the pinned build, so a new build needs new ones. */
+/**
+ * What SQLite has no public function for. The addresses and offsets are those of the pinned build, and
+ * scripts/sqlite-layout/main.ts derives them from a build. A new constant needs an experiment there.
+ */
 import type { Native, Sandbox } from "./sandbox.ts";
 
 /** `struct sqlite3`: `aDb`, `isInterrupted`, `nVTrans` and `nDeferredCons`. */
@@ -11,7 +14,7 @@ const TREE = { pager: 0, freedPages: 64 };
 const PAGER = { pages: 28, savepoints: 100, savepointCount: 104, cache: 228 };
 /** `PCache`: `nRefSum` and `pCache`. */
 const CACHE = { references: 16, pages: 52 };
-/** `sqlite3Config.pcache2`: `xFetch` and `xUnpin`. */
+/** `defaultMethods` of the page cache: `xFetch` and `xUnpin`. */
 const CACHE_METHODS = { fetchAt: 104_472, unpinAt: 104_476 };
 /** `PagerSavepoint.pInSavepoint`. */
 const SAVEPOINT_PAGES = 16;
