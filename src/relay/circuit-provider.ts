@@ -1,6 +1,13 @@
+import { Buffer } from "node:buffer";
 import { type ProblemReporter, Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import type { Address, Circuit, CircuitSource, ConnectedRelay } from "../transport/index.ts";
+import {
+  type Address,
+  type Circuit,
+  type CircuitSource,
+  type ConnectedRelay,
+  parseAddress,
+} from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { FRAME_BYTES_MAX, PUNCH_FEATURE, RELAY_PROTOCOL } from "./messages.ts";
 import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
@@ -41,10 +48,11 @@ export class CircuitProvider implements CircuitSource {
       versionMin: 1,
       versionMax: 1,
       features: server === undefined || options.punches === true ? PUNCH_FEATURE : 0,
-      accept: (_, { remoteId }) => {
+      accept: (_, { remoteId, remoteAddress }) => {
         if (server === undefined) return { refuse: CLOSE.invalidAlpn, reason: "this node is not a relay" };
         if (!server.hasRoomFor(remoteId)) return { refuse: CLOSE.overloaded, reason: TOO_MANY_LINKS };
-        return { payload: new Uint8Array(0) };
+        const host = options.punches === true ? parseAddress(remoteAddress)?.host : undefined;
+        return { payload: Buffer.from(host ?? "") };
       },
       onLink: (link) => server?.onLink(link),
     });

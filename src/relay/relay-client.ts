@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { type DirectoryChange, describePeer, type PeerDirectory } from "../discovery/index.ts";
 import { backoffMs, type Env, type Logger, MosaikError, orAborted, type Scope, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
@@ -52,6 +53,8 @@ interface Candidate {
   failures: number;
   /** Set during the back-off. */
   pause: Timer | undefined;
+  /** The host at which the relay last saw this node. Empty unless it punches. */
+  seenAt?: string;
   /** Set if the relay rejected the last link because it has too many. */
   full?: RelayFull | undefined;
 }
@@ -178,7 +181,9 @@ export class RelayClient {
     // The relay has left the catalog during the dial.
     if (!this.#candidates.includes(candidate)) link.destroy();
     this.#announceRelaysSoon();
-    punchEvents.onRelayLink(candidate.link, candidate.failures > 0);
+    const [before = "", now] = [candidate.seenAt, Buffer.from(link.remotePayload).toString()];
+    candidate.seenAt = now;
+    punchEvents.onRelayLink(candidate.link, before !== "" && now !== "" && now !== before);
     return candidate.link;
   }
 

@@ -55,7 +55,7 @@ export interface ConnectedRelay {
 export interface RelayPunching {
   /** Asks to be introduced to a peer. @throws DialError; the reason of `signal`, which has a deadline */
   readonly request: (peer: PeerId, signal: AbortSignal) => Promise<Circuit>;
-  /** Reports to a peer that this node may have a new address. */
+  /** Reports to a peer that this node has a new address. */
   readonly doubt: (peer: PeerId) => void;
 }
 
@@ -63,10 +63,10 @@ export interface RelayPunching {
 export interface PunchEvents {
   /** A peer has asked a relay for an introduction. That counts only if it has a relayed link with this node. */
   onPunch(peer: PeerId, circuit: Circuit): void;
-  /** A peer may have a new address. */
+  /** A peer has a new address. */
   onDoubt(peer: PeerId): void;
-  /** @param isReconnect - the previous link or dial failed, so this node may have a new address */
-  onRelayLink(relay: ConnectedRelay, isReconnect: boolean): void;
+  /** @param hasNewAddress - the relay sees this node at a different host than on the previous link */
+  onRelayLink(relay: ConnectedRelay, hasNewAddress: boolean): void;
 }
 
 /** Supplies circuits, for peers that a dial does not reach at their addresses. */

@@ -19,7 +19,8 @@ import { carrierHandlerOf, LinkMultiplexer } from "./link-multiplexer.ts";
 import { LinkSecrets } from "./link-secrets.ts";
 import { type EndpointCounters, OpenLinks, type Traffic } from "./open-links.ts";
 import { PeerDialer } from "./peer-dialer.ts";
-import { HolePuncher, type PunchResult } from "./punching/hole-puncher.ts";
+import { HolePuncher } from "./punching/hole-puncher.ts";
+import type { PunchResult } from "./punching/lane.ts";
 import { MovableConnection } from "./punching/movable-connection.ts";
 import { Routes } from "./routes.ts";
 import { SilentRelays } from "./silent-relays.ts";
@@ -152,7 +153,7 @@ class LinkEndpoint implements CountingEndpoint {
       ...dialling,
       dialer: this.#dialer,
       links: this.links,
-      punched: this.#puncher.carriers,
+      punched: this.#puncher,
       onStream,
     });
   }
@@ -207,10 +208,11 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   allowPunching(): PunchEvents {
-    const puncher = this.#puncher;
-    const onLink = (link: Link): void => puncher.addCarrier(link);
-    this.handle(puncher.carriers.kind.protocol, { ...carrierHandlerOf(puncher.carriers), onLink });
-    return puncher;
+    for (const lane of this.#puncher.lanes) {
+      const onLink = (link: Link): void => lane.addCarrier(link);
+      this.handle(lane.carriers.kind.protocol, { ...carrierHandlerOf(lane.carriers), onLink });
+    }
+    return this.#puncher;
   }
 
   hasReachedDirectly(peer: PeerId): boolean {

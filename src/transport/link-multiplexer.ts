@@ -8,6 +8,7 @@ import type { Carrier } from "./multiplexer/carrier.ts";
 import { GROUP_CARRIER } from "./multiplexer/carrier-kinds.ts";
 import { Carriers } from "./multiplexer/carriers.ts";
 import type { PeerDialer } from "./peer-dialer.ts";
+import type { HolePuncher } from "./punching/hole-puncher.ts";
 import type { Routes } from "./routes.ts";
 import { type Connection, DialError, type PeerAddress, type Protocol } from "./types.ts";
 
@@ -20,7 +21,7 @@ interface LinkMultiplexerOptions {
   readonly dialer: Pick<PeerDialer, "dialDirectOrRelayed">;
   readonly routes: Pick<Routes, "hasReached">;
   readonly links: ReadonlySet<Link>;
-  readonly punched: Pick<Carriers, "find">;
+  readonly punched: Pick<HolePuncher, "find">;
   /** Accepts a stream that a peer has opened on a carrier. */
   readonly onStream: (stream: Connection) => void;
 }
@@ -60,7 +61,8 @@ export class LinkMultiplexer {
   /** Opens a link over a dedicated connection, or over a carrier. */
   async dialLink(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;
-    const punched = id === undefined || options.isDirect === true ? undefined : this.#options.punched.find(id);
+    const punched =
+      id === undefined || options.isDirect === true ? undefined : this.#options.punched.find(id, protocol);
     try {
       if (punched !== undefined) return await this.#dialMultiplexed(punched, protocol, options);
     } catch (cause) {

@@ -35,6 +35,10 @@ export class Carriers {
     return carrier;
   }
 
+  has(peer: PeerId): boolean {
+    return this.#carriers.has(peer);
+  }
+
   /** Returns a carrier on which a stream can be opened now. */
   find(peer: PeerId): Carrier | undefined {
     return [...(this.#carriers.get(peer) ?? [])].findLast(({ hasRoom }) => hasRoom);

@@ -1,205 +1,88 @@
-import { backoffMs, type Env, LIMITS, type Logger, type OpenWaits, type Timer, withTimeout } from "../../env/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { CLOSE, type Link } from "../../wire/index.ts";
-import type { DialLimiter } from "../dial-limiter.ts";
-import {
-  type CircuitSource,
-  type ConnectedRelay,
-  LinkRefused,
-  type ProtocolHandler,
-  type PunchEvents,
-} from "../endpoint-types.ts";
-import type { LinkInitiator } from "../link-initiator.ts";
-import { isCarrier, PUNCHED_CARRIER } from "../multiplexer/carrier-kinds.ts";
-import { Carriers } from "../multiplexer/carriers.ts";
-import { setNewest } from "../routes.ts";
-import { type Circuit, type Connection, DialError, type Protocol, type Transport } from "../types.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Link } from "../../wire/index.ts";
+import type { ConnectedRelay, PunchEvents } from "../endpoint-types.ts";
+import type { Carrier } from "../multiplexer/carrier.ts";
+import { PUNCHED_CARRIERS, SERVICE_CARRIER } from "../multiplexer/carrier-kinds.ts";
+import type { Circuit, Connection, Protocol } from "../types.ts";
+import { Lane, type PunchingOptions, type PunchResult } from "./lane.ts";
 import { MovableConnection } from "./movable-connection.ts";
 import { PathWatch } from "./path-watch.ts";
 
-/** A stream of a punched carrier that continues a relayed connection. */
-const MOVE_PROTOCOL: Protocol = "mosaik/move/1";
-/** Links that close sooner are not worth an attempt. It is also the shortest time between two attempts of a peer. */
-const FIRST_AFTER_MS = 1_000;
-const RETRY_MS = { firstMs: 6_000, maxMs: 3_600_000 };
-/** A carrier that breaks sooner counts as a failure, because each break interrupts links that the relay would have kept. */
-const STEADY_MS = 600_000;
-
-/** `denied`: the relay did not introduce the two nodes, for example because the peer runs an earlier release. */
-export type PunchResult = "connected" | "failed" | "denied";
-
-interface HolePuncherOptions {
-  readonly env: Env;
-  readonly logger: Logger;
-  readonly selfId: PeerId;
-  readonly transport: Transport;
-  readonly handlers: ReadonlyMap<Protocol, ProtocolHandler>;
-  readonly handshakes: OpenWaits;
-  readonly limiter: DialLimiter;
-  readonly initiator: LinkInitiator;
-  readonly routes: { readonly source: CircuitSource | undefined };
-  /** Accepts a stream that a peer has opened for a new link. */
-  readonly onStream: (stream: Connection) => void;
-  readonly onBug: (cause: unknown) => void;
-}
-
-/** A peer with open links that began on a circuit. A new address ends them all, and so restarts the back-off. */
-interface RelayedPeer {
-  readonly links: Map<Link, MovableConnection>;
-  failures: number;
-  /** Set while an attempt is planned or in flight. */
-  attempt: Timer | undefined;
-  acceptedMs: number;
-}
-
 /**
- * Opens one direct connection to each peer that has relayed links, if a relay of both offers that. The links move onto
- * it, and new ones use it too. The peer with the lower id starts.
+ * Connects to relayed peers directly, if a relay of both offers that. Groups, services and streams each have a lane with
+ * its own connection, so that bulk data delays neither heartbeats nor calls.
  */
 export class HolePuncher implements PunchEvents {
-  readonly carriers: Carriers;
+  readonly lanes: readonly Lane[];
   /** The attempts that this node has started. */
   readonly results = new Map<PunchResult, number>();
-  readonly #options: HolePuncherOptions;
+  readonly #options: PunchingOptions;
   readonly #watch: PathWatch;
-  readonly #peers = new Map<PeerId, RelayedPeer>();
-  /** How many of a peer's carriers in a row broke early. */
-  readonly #breaks = new Map<PeerId, number>();
-  #isClosed = false;
 
-  constructor(options: HolePuncherOptions) {
-    const { env, handlers, routes } = options;
+  constructor(options: PunchingOptions) {
     this.#options = options;
-    this.#watch = new PathWatch(env, () => routes.source?.connectedRelays ?? []);
-    this.carriers = new Carriers({
-      env,
-      kind: PUNCHED_CARRIER,
-      isCarried: (protocol) => protocol === MOVE_PROTOCOL || (handlers.has(protocol) && !isCarrier({ protocol })),
-      onStream: (stream) => {
-        if (stream.protocol !== MOVE_PROTOCOL) return options.onStream(stream);
-        MovableConnection.accept(stream, () => this.#peers.get(stream.remoteId)?.links.values() ?? []);
-      },
-    });
+    this.#watch = new PathWatch(options.env, () => this.#relays);
+    const onResult = (result: PunchResult): void => void this.results.set(result, (this.results.get(result) ?? 0) + 1);
+    const shared = {
+      ...options,
+      watch: this.#watch,
+      onResult,
+      connectionsWith: (peer: PeerId) => this.#connectionsWith(peer),
+    };
+    this.lanes = Object.values(PUNCHED_CARRIERS).map((kind) => new Lane(kind, shared));
+  }
+
+  /** The carrier for a new link. Without a relay, the link's lane cannot get its own, so any other will do. */
+  find(peer: PeerId, protocol: Protocol): Carrier | undefined {
+    const own = this.#laneOf(protocol).carriers.find(peer);
+    if (own !== undefined || this.#relays.length > 0) return own;
+    return this.lanes.map(({ carriers }) => carriers.find(peer)).findLast((carrier) => carrier !== undefined);
   }
 
   /** Called with each new link. */
   onLink(link: Link, connection: Connection): void {
     if (!(connection instanceof MovableConnection)) return;
-    const id = link.remoteId;
-    const peer = this.#peers.get(id) ?? { links: new Map(), failures: 0, attempt: undefined, acceptedMs: -Infinity };
-    peer.links.set(link, connection);
-    this.#peers.set(id, peer);
-    void link.closed.then(() => {
-      peer.links.delete(link);
-      if (peer.links.size > 0) return;
-      peer.attempt?.cancel();
-      this.#peers.delete(id);
-    });
+    const lane = this.#laneOf(link.protocol);
     // The peer would have used a carrier that still works on its side.
-    if (!link.isInitiator) this.#watch.doubt(id);
-    this.#moveOrPlan(id);
+    if (!link.isInitiator && lane.carriers.has(link.remoteId)) this.#watch.doubt(link.remoteId);
+    lane.add(link, connection);
   }
 
-  /** Called by both sides with the link of a new punched carrier. */
-  addCarrier(link: Link): void {
-    const { env, logger } = this.#options;
-    const [id, upMs] = [link.remoteId, env.clock.monotonicMs()];
-    this.#watch.add(this.carriers.add(link));
-    logger.debug({ peer: UniqueId.short(id) }, "connected to a relayed peer directly");
-    void link.closed.then(({ code }) => {
-      const isGraceful = code === CLOSE.success || code === CLOSE.gracefulShutdown;
-      if (isGraceful || env.clock.monotonicMs() - upMs >= STEADY_MS) this.#breaks.delete(id);
-      else setNewest(this.#breaks, id, (this.#breaks.get(id) ?? 0) + 1);
-      this.#moveOrPlan(id);
-    });
-    this.#moveOrPlan(id);
+  onPunch(peer: PeerId, circuit: Circuit): void {
+    // The lane of an attempt is known only after its handshake.
+    const isRelayed = this.#connectionsWith(peer).some(({ relay }) => relay !== undefined);
+    if (isRelayed && this.lanes.some((lane) => lane.admitAttempt(peer)))
+      this.#options.transport.acceptCircuit(peer, circuit);
   }
 
-  onPunch(id: PeerId, circuit: Circuit): void {
-    const [peer, nowMs] = [this.#peers.get(id), this.#options.env.clock.monotonicMs()];
-    if (peer === undefined || !isRelayed(peer) || nowMs - peer.acceptedMs < FIRST_AFTER_MS) return;
-    peer.acceptedMs = nowMs;
-    this.#options.transport.acceptCircuit(id, circuit);
+  onDoubt(peer: PeerId): void {
+    this.#watch.doubt(peer);
   }
 
-  onDoubt(id: PeerId): void {
-    this.#watch.doubt(id);
-  }
-
-  onRelayLink({ punching }: ConnectedRelay, isReconnect: boolean): void {
-    for (const id of isReconnect ? this.#watch.peers : []) {
-      this.#watch.doubt(id);
-      punching?.doubt(id);
+  onRelayLink({ punching }: ConnectedRelay, hasNewAddress: boolean): void {
+    for (const peer of hasNewAddress ? this.#watch.peers : []) {
+      this.#watch.doubt(peer);
+      punching?.doubt(peer);
     }
-    for (const id of this.#peers.keys()) this.#moveOrPlan(id);
+    for (const lane of this.lanes) lane.planAttempts();
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const { attempt } of this.#peers.values()) attempt?.cancel();
+    for (const lane of this.lanes) lane.close();
   }
 
-  #moveOrPlan(id: PeerId): void {
-    const peer = this.#peers.get(id);
-    if (this.#isClosed || peer === undefined) return;
-    const carrier = this.carriers.find(id);
-    if (carrier === undefined) return this.#planAttempt(id, peer);
-    for (const [{ isInitiator }, connection] of peer.links)
-      if (isInitiator && carrier.hasRoom) connection.move(() => carrier.open(MOVE_PROTOCOL));
+  get #relays(): readonly ConnectedRelay[] {
+    return this.#options.routes.source?.connectedRelays ?? [];
   }
 
-  #planAttempt(id: PeerId, peer: RelayedPeer): void {
-    const { env, selfId, onBug } = this.#options;
-    if (selfId > id || peer.attempt !== undefined || !isRelayed(peer) || this.#punchingRelays().length === 0) return;
-    const failures = peer.failures + (this.#breaks.get(id) ?? 0);
-    const delayMs = failures === 0 ? FIRST_AFTER_MS : backoffMs(failures, RETRY_MS, env.random);
-    peer.attempt = env.after(delayMs, () => void this.#attempt(id, peer).catch(onBug));
+  #connectionsWith(peer: PeerId): readonly MovableConnection[] {
+    return this.lanes.flatMap((lane) => lane.connectionsWith(peer));
   }
 
-  async #attempt(id: PeerId, peer: RelayedPeer): Promise<void> {
-    const named = this.#options.routes.source?.relaysOf(id) ?? [];
-    const relays = this.#punchingRelays().filter(({ link }) => named.includes(link.remoteId));
-    const punching = relays[peer.failures % relays.length]?.punching;
-    if (this.carriers.find(id) === undefined && isRelayed(peer)) {
-      const result = punching === undefined ? "denied" : await this.#dial(id, punching.request);
-      this.results.set(result, (this.results.get(result) ?? 0) + 1);
-      peer.failures = result === "connected" ? 0 : peer.failures + 1;
-    }
-    peer.attempt = undefined;
-    this.#moveOrPlan(id);
+  #laneOf(protocol: Protocol): Lane {
+    const handler = this.#options.handlers.get(protocol);
+    const isService = protocol === SERVICE_CARRIER.protocol || handler?.carrier === SERVICE_CARRIER;
+    const kind = PUNCHED_CARRIERS[handler?.isEssential === true ? "groups" : isService ? "services" : "streams"];
+    return this.lanes.find(({ carriers }) => carriers.kind === kind) as Lane;
   }
-
-  async #dial(id: PeerId, request: (peer: PeerId, signal: AbortSignal) => Promise<Circuit>): Promise<PunchResult> {
-    const { env, logger, handshakes, limiter, initiator, transport } = this.#options;
-    const { protocol } = PUNCHED_CARRIER;
-    const reason = (): DialError => new DialError("unreachable", "the relay did not answer");
-    let isIntroduced = false;
-    const connect = async (options: Parameters<Transport["dialCircuit"]>[3]): Promise<Connection> => {
-      const limit = { timeoutMs: LIMITS.handshakeTimeoutMs, signal: options.signal, reason };
-      const circuit = await withTimeout(env, limit, (signal) => request(id, signal));
-      isIntroduced = true;
-      return transport.dialCircuit(id, circuit, protocol, options);
-    };
-    try {
-      const link = await handshakes.run(undefined, (signal) =>
-        limiter.run({ peer: id, protocol, isSecond: true, signal }, (onAnswer) =>
-          initiator.dialWithEachSecret(protocol, { signal, onAnswer }, connect),
-        ),
-      );
-      this.addCarrier(link);
-      return "connected";
-    } catch (cause) {
-      if (!(cause instanceof DialError || cause instanceof LinkRefused)) throw cause;
-      logger.debug({ peer: UniqueId.short(id), problem: cause.message }, "a peer stays relayed");
-      return isIntroduced ? "failed" : "denied";
-    }
-  }
-
-  #punchingRelays(): readonly ConnectedRelay[] {
-    return this.#options.routes.source?.connectedRelays?.filter(({ punching }) => punching !== undefined) ?? [];
-  }
-}
-
-function isRelayed({ links }: RelayedPeer): boolean {
-  return [...links.values()].some(({ relay }) => relay !== undefined);
 }

@@ -6,6 +6,8 @@ import type { Address, Connection, Protocol } from "../types.ts";
 const ID_LABEL = "mosaik move";
 const ID_BYTES = 16;
 const HEADER_BYTES = ID_BYTES + 8;
+/** A paused link still gets so many last bytes of its circuit, which would be lost with the relay. Its channel keeps them. */
+const DRAINED_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * A relayed connection that can continue on a stream of a punched carrier, without its link noticing.
@@ -110,12 +112,18 @@ export class MovableConnection implements Connection {
   #switchReadsIfDue(): void {
     const [stream, expected, received] = [this.#stream, this.#expectedBytes, this.relayed.receivedBytes];
     if (stream === undefined || expected === undefined || this.#reading === stream) return;
+    if (this.#isDraining) this.#circuit.resume();
     if (received < expected && !this.#hasCircuitEnded) return;
     if (received !== expected) return this.#close(new Error("the circuit broke while the connection was moving"));
     this.#reading = stream;
     this.#circuit.end();
     this.#circuit.resume();
     if (!this.#isPaused) stream.resume();
+  }
+
+  get #isDraining(): boolean {
+    const leftBytes = (this.#expectedBytes ?? Number.POSITIVE_INFINITY) - this.relayed.receivedBytes;
+    return this.#reading === this.#circuit && leftBytes <= DRAINED_BYTES_MAX;
   }
 
   #close(cause: Error | undefined): void {
@@ -184,7 +192,7 @@ export class MovableConnection implements Connection {
 
   pause(): void {
     this.#isPaused = true;
-    this.#reading.pause();
+    if (!this.#isDraining) this.#reading.pause();
   }
 
   resume(): void {

@@ -22,7 +22,7 @@ interface WatchedPath {
  * Ends the punched carriers that a changed address has broken, long before their keep-alive would.
  *
  * The peer's NAT silently drops the packets from a new address, whereas a relay resets the connection. So a carrier
- * that gets no answer makes this node probe its relays. If it then has to reconnect to one, both ends doubt the path.
+ * that gets no answer makes this node probe its relays. If one then sees a new address, both ends doubt the path.
  *
  * Silence proves nothing, so only a doubted carrier is closed: its links would have ended with a circuit too. It counts
  * checks rather than time, so a process that was blocked does not blame its peer.

@@ -217,6 +217,7 @@ for (const moved of ["ada", "bob"] as const) {
     });
     await sim.until(() => hasReachedRelay, { withinMs: 3_000 });
     sim.simulation.breakConnections("reset", nodes[moved], relay);
+    sim.move(nodes[moved], "10.0.7.7:7000");
     await returning;
     await producer.send(blobOf(1));
     deepEqual(await consumer.receive(), blobOf(1));
@@ -270,4 +271,73 @@ story("the bytes of a moved link are counted once", async (sim) => {
   const before = sent();
   await Promise.all([producer.send(new Uint8Array(500_000)), consumer.receive()]);
   ok(sent() - before > 500_000 && sent() - before < 520_000, `${sent() - before} bytes`);
+});
+
+story("busy streams on a slow punched path delay neither a group nor calls", async (sim) => {
+  const { ada, bob, when } = await startHomes(sim);
+  const groups = [ada, bob].map((node) => joinCounter(node, 2));
+  const streams = Array.from({ length: 8 }, (_, at) => defineStream<Uint8Array>(`bulk ${at}`));
+  const producers = streams.map((stream) => ada.network.streams.produce(stream, { lagging: "wait" }));
+  for (const stream of streams) bob.network.streams.consume(stream);
+  ada.network.services.serve(Echo, (bytes) => bytes);
+  const client = bob.network.services.connect(Echo);
+  await Promise.all([
+    client.call(blobOf(0)),
+    groups[0]?.execute({ add: 1 }),
+    ...producers.map((one) => one.when.subscribed()),
+  ]);
+  await when("punched", 10_000);
+  // Each connection has its own queue, as behind a router that shares its uplink fairly.
+  sim.slow(ada, bob, 100_000);
+  for (const producer of producers) await producer.send(new Uint8Array(200_000));
+  for (let round = 0; round < 10; round++, await sim.sleep(500)) {
+    const calls = [client.call(blobOf(0)), ...groups.map((group) => group.execute({ add: 1 }))];
+    const startMs = ada.network.clock.nowMs();
+    await Promise.all(calls);
+    ok(ada.network.clock.nowMs() - startMs < 500, `round ${round} took ${ada.network.clock.nowMs() - startMs} ms`);
+  }
+});
+
+story("a consumer that is behind no longer depends on the relay once its link has moved", async (sim) => {
+  const { relay, ada, bob, when } = await startHomes(sim);
+  sim.cut(ada, bob);
+  const [producer, consumer] = [
+    ada.network.streams.produce(Blobs, { lagging: "wait" }),
+    bob.network.streams.consume(Blobs),
+  ];
+  await producer.when.subscribed();
+  const sending = (async () => {
+    for (let number = 0; number < 1_000; number++) await producer.send(blobOf(number));
+  })();
+  await sim.sleep(3_000);
+  sim.heal();
+  await when("punched", 30_000);
+  relay.crash();
+  for (let number = 0; number < 1_000; number++)
+    ok(Buffer.from((await consumer.receive()) ?? []).equals(blobOf(number)));
+  await sending;
+});
+
+story("a call outlasts a blocked server, although the relay resets its connections meanwhile", async (sim) => {
+  const { relay, ada, bob, when } = await startHomes(sim);
+  ada.network.services.serve(Echo, (bytes) => bytes);
+  const client = bob.network.services.connect(Echo);
+  await client.call(blobOf(1));
+  await when("punched", 10_000);
+  ada.pause();
+  const called = client.call(blobOf(2), { timeoutMs: 20_000 });
+  sim.simulation.breakConnections("reset", bob, relay);
+  await sim.sleep(6_000);
+  ada.resume();
+  deepEqual(await called, blobOf(2));
+});
+
+story("a new consumer connects over the group's punched connection once the relay is gone", async (sim) => {
+  const { relay, ada, bob, when } = await startHomes(sim);
+  for (const node of [ada, bob]) joinCounter(node, 2);
+  await when("punched", 10_000);
+  relay.crash();
+  const producer = ada.network.streams.produce(Blobs);
+  bob.network.streams.consume(Blobs);
+  await sim.meets(() => producer.consumers.length === 1, { withinMs: 3_000 });
 });

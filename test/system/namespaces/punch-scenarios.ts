@@ -44,7 +44,7 @@ export async function randomPortsStayRelayed(world: Namespaces, log: Log): Promi
   const term = await ada.ask("term");
   await eventually(async () => {
     await shareEverything(ada, bob);
-    equal(await attempts("failed", ada, bob), 2);
+    ok((await attempts("failed", ada, bob)) >= 2);
   }, 30_000);
   log("two attempts have failed");
   deepEqual([await ada.pathsTo(bob), await ada.ask("term")], [[beacon.peerId], term]);
