@@ -5,7 +5,6 @@
  */
 export { CliFailure, databaseFailure, failureOf, wrongUsage } from "./cli-failure.ts";
 export { EXIT } from "./exit-codes.ts";
-export { jsonText, Output, oneLine, plainText, type TextWriter } from "./output.ts";
 export {
   fromUtf16,
   hasPipedInput,
@@ -18,4 +17,5 @@ export {
 } from "./pipes.ts";
 export { withProgress } from "./progress.ts";
 export type { RunningCommand } from "./running-command.ts";
-export { shellOptions, shellQuoted, shellWord } from "./shell-quoting.ts";
+export { jsonText, Output, oneLine, plainText, type TextWriter } from "./text/output.ts";
+export { shellOptions, shellQuoted, shellWord } from "./text/shell-quoting.ts";

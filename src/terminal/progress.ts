@@ -1,4 +1,4 @@
-import type { Output } from "./output.ts";
+import type { Output } from "./text/output.ts";
 
 /** Short work shows no progress. */
 const EVERY_MS = 500;

@@ -1,4 +1,4 @@
-import type { Output } from "./output.ts";
+import type { Output } from "./text/output.ts";
 
 /** What long work needs of the command that runs it. */
 export interface RunningCommand {

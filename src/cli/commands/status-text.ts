@@ -9,7 +9,7 @@ import type {
   ServiceSummary,
   StreamSummary,
 } from "../../inspection/index.ts";
-import { oneLine } from "../../terminal/index.ts";
+import { oneLine } from "../../terminal/text/index.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
 
 /** Longer lines wrap, with an indent. */

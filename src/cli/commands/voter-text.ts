@@ -1,5 +1,5 @@
 import type { VoterReport } from "../../operate/index.ts";
-import { oneLine } from "../../terminal/index.ts";
+import { oneLine } from "../../terminal/text/index.ts";
 import { lengthOf } from "./status-text.ts";
 
 /** Returns a voter's display name, on a single line. */

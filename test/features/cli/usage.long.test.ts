@@ -4,7 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import { describe, it } from "node:test";
 import { COMMANDS, SECTIONS } from "../../../src/cli/commands/index.ts";
 import { helpText, overviewText } from "../../../src/cli/help.ts";
-import { jsonText, plainText } from "../../../src/terminal/output.ts";
+import { jsonText, plainText } from "../../../src/terminal/text/index.ts";
 import { endOf } from "../../support/children.ts";
 import { runMain } from "./in-process.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";

@@ -6,8 +6,8 @@ import { keyIn, possibleKeys } from "../../../src/cli/key-arguments.ts";
 import { durationMs } from "../../../src/cli/settings.ts";
 import { parseValue } from "../../../src/cli/typed-json.ts";
 import type { Key } from "../../../src/index.ts";
-import { jsonText, Output } from "../../../src/terminal/output.ts";
 import { withProgress } from "../../../src/terminal/progress.ts";
+import { jsonText, Output } from "../../../src/terminal/text/index.ts";
 import { tagged } from "../../../src/typed-json/index.ts";
 
 describe("a value", () => {

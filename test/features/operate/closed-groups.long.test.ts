@@ -15,7 +15,7 @@ import { UniqueId } from "../../../src/identity/index.ts";
 import { defineMachine, Network } from "../../../src/index.ts";
 import { RemoteBackup } from "../../../src/inspection/remote-backup.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
-import { Output } from "../../../src/terminal/output.ts";
+import { Output } from "../../../src/terminal/text/index.ts";
 import { freePort } from "../../support/children.ts";
 import { callOf, run } from "./series-kit.ts";
 

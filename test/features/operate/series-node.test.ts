@@ -13,7 +13,7 @@ import { withNetworkSource } from "../../../src/cli/backup/network-source.ts";
 import { Settings } from "../../../src/cli/settings.ts";
 import { defineQueue, Network } from "../../../src/index.ts";
 import { defineDatabase, openDatabase, openOutbox } from "../../../src/sqlite/index.ts";
-import { Output } from "../../../src/terminal/output.ts";
+import { Output } from "../../../src/terminal/text/index.ts";
 import { freePorts } from "../../support/children.ts";
 import { callOf, run } from "./series-kit.ts";
 

@@ -87,8 +87,6 @@ function evaluate(source: Source, own: string, layer: number, one: Import): read
   if (own.startsWith("test/") && (other === "sim" || other.startsWith("test/"))) return [];
   // The index of `sqlite` has only what users get.
   if (own === "sqlite-thread" && other === "sqlite") return [];
-  // A browser runs the dashboard's page, and the index of `terminal` imports from Node.
-  if (source.path.startsWith("src/cli/ui/page/") && target === "src/terminal/output.ts") return [];
   // `STORAGE_CONFORMANCE` is not part of the code that it tests, and only `testing` loads it.
   if (own === "testing" && target === "src/storage/conformance.ts") return [];
   return bad(`\`${other}\` may be imported through an index.ts only, not \`${one.from}\``);

@@ -1,4 +1,4 @@
-import { oneLine } from "../../../terminal/output.ts";
+import { oneLine } from "../../../terminal/text/index.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 
 /** What the page shows. */

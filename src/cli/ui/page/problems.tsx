@@ -1,4 +1,4 @@
-import { shellWord } from "../../../terminal/shell-quoting.ts";
+import { shellWord } from "../../../terminal/text/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { Command, Sentence, Sign, useFirst } from "./parts.tsx";

@@ -1,5 +1,3 @@
-// The dashboard bundles this file, so it imports nothing from Node.
-
 /** Moves to the start of the line and clears it. */
 const CLEAR_LINE = "\r\u001b[K";
 /** The version of all documents that `--json` prints. Fields are added to a version, and never change. */
