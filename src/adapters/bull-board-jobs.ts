@@ -11,8 +11,8 @@ import { toBoardOptions } from "./bull-board-options.ts";
 import { fromBoardValue, toBoardValue } from "./bull-board-values.ts";
 
 /**
- * Bull Board's tabs, in their order, with the states that each one lists. It has no tab for cancelled jobs. They are not listed as failed, because
- * "Retry all" would then run them.
+ * Bull Board's tabs, in their order, with the states that each one lists. It has no tab for cancelled jobs. They are
+ * not listed as failed, because "Retry all" would then run them.
  */
 export const TABS: ReadonlyMap<string, readonly JobState[]> = new Map<string, readonly JobState[]>([
   ["active", ["running"]],
@@ -33,7 +33,10 @@ export interface BoardRow {
   retry(): Promise<void>;
 }
 
-/** Lists the jobs of one state, as they were at the start. A job whose value the codec rejects yields that error, and the list continues. */
+/**
+ * Lists the jobs of one state, as they were at the start. A job whose value the codec rejects yields that error, and
+ * the list continues.
+ */
 export function* jobsOrErrors(queue: BoardQueue, state: JobState, offset = 0): Generator<BoardJobInfo | Error> {
   for (let at = offset; at < queue.counts[state]; at++) {
     try {
@@ -48,7 +51,10 @@ export function* jobsOrErrors(queue: BoardQueue, state: JobState, offset = 0): G
   }
 }
 
-/** Like `jobsOrErrors`, but in the order in which the jobs failed. It reads `step` jobs at a time, so the loop must not await. */
+/**
+ * Like `jobsOrErrors`, but in the order in which the jobs failed. It reads `step` jobs at a time, so the loop must not
+ * await.
+ */
 export function* oldestFailures(queue: BoardQueue, offset: number, step: number): Generator<BoardJobInfo | Error> {
   for (let end = queue.counts.failed - offset; end > 0; end -= step) {
     const start = Math.max(0, end - step);
@@ -97,7 +103,8 @@ export class BoardJob implements BoardRow {
     const job = this.#job;
     const { id, state, priority, failure } = job;
     const delay = state === "delayed" ? job.dueAtMs - job.addedAtMs : undefined;
-    // The board marks every job with a failure as failed, even if a later attempt has succeeded, and offers to retry it.
+    // The board marks every job with a failure as failed, even if a later attempt has succeeded, and offers to retry
+    // it.
     const shown = state === "done" || state === "cancelled" ? undefined : failure;
     return {
       id,

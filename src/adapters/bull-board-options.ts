@@ -1,8 +1,8 @@
 import type { JobInfo, JobOptions } from "../collections/index.ts";
 import { badOption, checkFields } from "../env/index.ts";
 
-// A job's options under Bull's names. "Duplicate" copies them into a form that accepts no others, and Bull has none for a key. So the key travels
-// as `debounce: { id: "key:ada" }`.
+// A job's options under Bull's names. "Duplicate" copies them into a form that accepts no others, and Bull has none for
+// a key. So the key travels as `debounce: { id: "key:ada" }`.
 
 const KEY_PREFIX = "key:";
 
@@ -19,7 +19,11 @@ export function toBoardOptions(
   };
 }
 
-/** `add` validates the values. @throws `bad-option` */
+/**
+ * `add` validates the values.
+ *
+ * @throws `bad-option`
+ */
 export function fromBoardOptions(options: Record<string, unknown>): JobOptions {
   checkFields(options, "options", ["jobId", "delay", "priority", "attempts", "backoff", "debounce", "key"]);
   const { jobId, delay, priority, attempts, backoff, debounce, key } = options;

@@ -7,7 +7,9 @@ import { toBoardValue } from "./bull-board-values.ts";
 const REJECTED = Symbol("not-encodable");
 const ZEROS = "0".repeat(8_192);
 
-/** The source of a value, what `tagged` writes, and what Bull Board gets if that is different. Both forms are released. */
+/**
+ * The source of a value, what `tagged` writes, and what Bull Board gets if that is different. Both forms are released.
+ */
 const WRITTEN: readonly (readonly [source: string, typed: unknown, board?: unknown])[] = [
   ['[null, true, "\\ud800", 0.1, 1e21]', [null, true, "\ud800", 0.1, 1e21]],
   ["[NaN, Infinity, -Infinity]", [{ $number: "NaN" }, { $number: "Infinity" }, { $number: "-Infinity" }]],

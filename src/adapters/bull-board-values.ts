@@ -2,8 +2,9 @@ import { inspect, types } from "node:util";
 import { badOption } from "../env/index.ts";
 import { tagged, taggedBuiltIn } from "../typed-json/index.ts";
 
-// Bull Board sends and edits values as JSON. Other values appear as an object with one tag, such as `{ "$bigint": "5" }`, and are restored when a job is
-// added, so that its "Duplicate" button does not change their type. A key that looks like a tag gets one more `$`.
+// Bull Board sends and edits values as JSON. Other values appear as an object with one tag, such as
+// `{ "$bigint": "5" }`, and are restored when a job is added, so that its "Duplicate" button does not change their
+// type. A key that looks like a tag gets one more `$`.
 
 const TAGGED_CLASSES = ["Date", "Uint8Array", "Map", "Set"] as const;
 
@@ -47,7 +48,9 @@ function withTagsRenamed(value: unknown, rename: (key: string) => string): unkno
   return Object.fromEntries(Object.entries(value).map(([key, inner]) => [isTagLike(key) ? rename(key) : key, inner]));
 }
 
-/** Unlike `tagged`, this leaves every other value to `JSON.stringify`, which also visits the contents of maps and sets. */
+/**
+ * Unlike `tagged`, this leaves every other value to `JSON.stringify`, which also visits the contents of maps and sets.
+ */
 function tag(this: Record<string, unknown>, key: string, converted: unknown): unknown {
   // `converted` has been through `toJSON`, which dates and buffers have.
   const value = this[key];

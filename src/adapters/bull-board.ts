@@ -26,18 +26,21 @@ import { readIfReady } from "./store-options.ts";
 /**
  * Options of `bullBoardAdapter`. On the board:
  *
- * - "Clean all" deletes every job of its tab, and "Empty" deletes the waiting and blocked jobs. Removing a running job aborts its handler.
- * - "Add job" and "Duplicate" accept the options `jobId`, `delay`, `priority`, `attempts` and `backoff` (in milliseconds). Their form allows only
- *   Bull's names, so the `key` "ada" appears as `"debounce": { "id": "key:ada" }`.
- * - "Update data" and "Reschedule" keep a job's state, attempts and progress. "Remove unprocessed children" deletes the jobs that a blocked job waits
- *   for, unless they are running.
+ * - "Clean all" deletes every job of its tab, and "Empty" deletes the waiting and blocked jobs. Removing a running job
+ *   aborts its handler.
+ * - "Add job" and "Duplicate" accept the options `jobId`, `delay`, `priority`, `attempts` and `backoff` (in
+ *   milliseconds). Their form allows only Bull's names, so the `key` "ada" appears as
+ *   `"debounce": { "id": "key:ada" }`.
+ * - "Update data" and "Reschedule" keep a job's state, attempts and progress. "Remove unprocessed children" deletes the
+ *   jobs that a blocked job waits for, unless they are running.
  * - Schedules are listed with their last time, and can be removed. Their next time appears if this node has them open.
- * - Values that JSON cannot hold appear as `{ "$bigint": "5" }`, or with `$date`, `$bytes`, `$map`, `$set` or `$number`. You can enter them that way.
- *   An ordinary key with such a name gets one more `$`, as in `$$set`.
+ * - Values that JSON cannot hold appear as `{ "$bigint": "5" }`, or with `$date`, `$bytes`, `$map`, `$set` or
+ *   `$number`. You can enter them that way. An ordinary key with such a name gets one more `$`, as in `$$set`.
  * - "Failed" lists the oldest failure first, so that "Retry all" keeps the order of a key.
- * - A job that the codec rejects appears as "(unreadable)", without its id, except on a first page of exactly 100 failed jobs. "Retry all" skips it.
- *   Use `mosaik jobs` to find, retry or delete it.
- * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It shows no logs or flows.
+ * - A job that the codec rejects appears as "(unreadable)", without its id, except on a first page of exactly 100
+ *   failed jobs. "Retry all" skips it. Use `mosaik jobs` to find, retry or delete it.
+ * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It
+ *   shows no logs or flows.
  */
 export type BullBoardOptions<Value> = {
   /** Hides the buttons, and rejects the requests that would change the queue. */
@@ -56,8 +59,8 @@ const NOT_READY = "This node has no copy of the queue yet, so its jobs are missi
  * Shows a queue in Bull Board: `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
  * Bull Board has no authentication and shows the values of all jobs, so put it behind your own.
  *
- * `blocked` jobs appear under "Waiting Children". `cancelled` jobs appear at the end of "Completed", so that "Retry all" never runs them.
- * `BullBoardOptions` explains each button.
+ * `blocked` jobs appear under "Waiting Children". `cancelled` jobs appear at the end of "Completed", so that "Retry
+ * all" never runs them. `BullBoardOptions` explains each button.
  *
  * @param Base - `BaseAdapter` of `@bull-board/api`
  * @throws `bad-option`
@@ -149,7 +152,8 @@ function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]):
       }
     },
     async getJobs(tabs: readonly string[], start?: number, end?: number) {
-      // For "Retry all", Bull Board 5 and 6 ask for all jobs and retry them concurrently. They get one row that does the work in batches.
+      // For "Retry all", Bull Board 5 and 6 ask for all jobs and retry them concurrently. They get one row that does
+      // the work in batches.
       if (start === undefined || end === undefined) return tabs.map((tab) => ({ retry: () => retryTab(queue, tab) }));
       const count = checkInteger("jobsPerPage", end - start + 1, 1, LIMITS.boardPageJobsMax);
       if (!Number.isSafeInteger(start) || start < 0) throw badOption("page", "must be a positive integer");

@@ -99,7 +99,10 @@ class FastifyLimitStore implements FastifyLimitStorage {
   }
 }
 
-/** Identifies a limit in the same way on every node. One from `createRateLimit` or `rateLimit` has no route, so its numbers have to do. */
+/**
+ * Identifies a limit in the same way on every node. One from `createRateLimit` or `rateLimit` has no route, so its
+ * numbers have to do.
+ */
 function scopeOf({ routeInfo, max, timeWindow }: Settings): readonly unknown[] {
   if (routeInfo === undefined) return [];
   return routeInfo.url === undefined ? [max, timeWindow] : [routeInfo.method, routeInfo.url];

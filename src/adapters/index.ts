@@ -1,5 +1,6 @@
 /**
- * Adapters that back sessions, rate limits, caches and socket.io with mosaik instead of Redis, and that show job queues in Bull Board.
+ * Adapters that back sessions, rate limits, caches and socket.io with mosaik instead of Redis, and that show job queues
+ * in Bull Board.
  *
  * They depend on none of those packages. If a package requires extending its base class, the caller passes it in.
  */

@@ -102,8 +102,9 @@ export class KeyvEntries {
 }
 
 /**
- * Checks the expiry time that Keyv has put next to a value, if its serializer is the default one or none. Keyv awaits a `delete` whenever a read returns
- * an expired value. That would block without a quorum, and could delete a newer value that this node has not seen yet.
+ * Checks the expiry time that Keyv has put next to a value, if its serializer is the default one or none. Keyv awaits a
+ * `delete` whenever a read returns an expired value. That would block without a quorum, and could delete a newer value
+ * that this node has not seen yet.
  */
 function hasExpired(value: unknown): boolean {
   const expires: unknown =

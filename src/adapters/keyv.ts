@@ -7,11 +7,11 @@ import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
 export type KeyvOptions = StoreOptions &
   Options<{
     /**
-     * Makes the store a cache of at most this many bytes per namespace. A write that needs room evicts the least recently used entries. Default:
-     * nothing is evicted.
+     * Makes the store a cache of at most this many bytes per namespace. A write that needs room evicts the least
+     * recently used entries. Default: nothing is evicted.
      *
-     * Other collections then also evict entries as they grow. A write that still has no room removes the key's old value. Existing entries stay
-     * evictable if you remove the option, so change the namespace too.
+     * Other collections then also evict entries as they grow. A write that still has no room removes the key's old
+     * value. Existing entries stay evictable if you remove the option, so change the namespace too.
      */
     evictAboveBytes: number;
   }>;
@@ -101,7 +101,10 @@ class KeyvStore implements KeyvStorage {
     this.#namespace = namespace;
   }
 
-  /** Only Keyv 6 asks. Without capabilities it passes TTLs, as Keyv 5 does, but it expects a different result from `deleteMany`. */
+  /**
+   * Only Keyv 6 asks. Without capabilities it passes TTLs, as Keyv 5 does, but it expects a different result from
+   * `deleteMany`.
+   */
   get capabilities(): undefined {
     this.#isKeyv6 = true;
     return undefined;
@@ -158,14 +161,20 @@ class KeyvStore implements KeyvStorage {
     yield* await this.#runInOrder((entries) => entries.all());
   }
 
-  /** Keyv awaits its serializer before it calls `set`. Other calls wait one microtask too, so that they do not overtake it. */
+  /**
+   * Keyv awaits its serializer before it calls `set`. Other calls wait one microtask too, so that they do not overtake
+   * it.
+   */
   async #runInOrder<T>(call: (entries: KeyvEntries) => T): Promise<Awaited<T>> {
     const entries = this.#entries;
     await undefined;
     return await call(entries);
   }
 
-  /** Keyv reports `false` for every entry of a call that throws, so a call that partly succeeded emits its error instead. */
+  /**
+   * Keyv reports `false` for every entry of a call that throws, so a call that partly succeeded emits its error
+   * instead.
+   */
   #resultsPerEntry(outcomes: readonly PromiseSettledResult<boolean>[]): boolean[] {
     const failure = outcomes.find((outcome) => outcome.status === "rejected");
     if (failure !== undefined) {

@@ -3,9 +3,15 @@ import { shareAcrossCopies } from "../env/index.ts";
 
 const OF_GROUP = shareAcrossCopies("pending-writes", new WeakMap<CollectionGroup, Map<string, PendingWrites>>());
 
-/** This process's unfinished writes to one collection. Later calls wait for them where they could otherwise overtake them. */
+/**
+ * This process's unfinished writes to one collection. Later calls wait for them where they could otherwise overtake
+ * them.
+ */
 export class PendingWrites {
-  /** For each key, resolves once all its writes so far have ended. `undefined` stands for all keys. These promises never reject. */
+  /**
+   * For each key, resolves once all its writes so far have ended. `undefined` stands for all keys. These promises never
+   * reject.
+   */
   readonly #latest = new Map<string | undefined, Promise<void>>();
 
   /** Undefined if there are none. */
@@ -13,7 +19,11 @@ export class PendingWrites {
     return OF_GROUP.get(group)?.get(name);
   }
 
-  /** Runs a write. @param keys - undefined if it changes all keys */
+  /**
+   * Runs a write.
+   *
+   * @param keys - undefined if it changes all keys
+   */
   static run<T>(
     group: CollectionGroup,
     name: string,

@@ -15,26 +15,30 @@ import { DATE_MS_MAX, type ExpiringWrite, ttlUntil, writeUntil } from "./write-w
 /**
  * Options of `sessionStore`, which has these corner cases:
  *
- * - A slower request keeps another request's renewal or change of `maxAge`, unless both end at about the same time, before its node has applied the
- *   other write. Then the session may expire after the old `maxAge`.
+ * - A slower request keeps another request's renewal or change of `maxAge`, unless both end at about the same time,
+ *   before its node has applied the other write. Then the session may expire after the old `maxAge`.
  * - `__proto__` keys are not stored.
  *
  * With `@fastify/session`:
  *
- * - Before 11.2, `session.reload()` after another request's logout returns an empty session, and saving it stores the old id again, as with Redis.
- * - A loaded session has a field `mosaikLoaded`, which is not stored. Before 11.2, if your `idGenerator` repeats ids, do not let `regenerate` keep
- *   that field, as Passport's `keepSessionInfo` does. The new session would look like the destroyed one, and would not be saved.
+ * - Before 11.2, `session.reload()` after another request's logout returns an empty session, and saving it stores the
+ *   old id again, as with Redis.
+ * - A loaded session has a field `mosaikLoaded`, which is not stored. Before 11.2, if your `idGenerator` repeats ids,
+ *   do not let `regenerate` keep that field, as Passport's `keepSessionInfo` does. The new session would look like the
+ *   destroyed one, and would not be saved.
  */
 export type SessionOptions = StoreOptions &
   Options<{
     /** How long an idle session lives if its cookie has no expiry. Default: one day. */
     ttlMs: number;
     /**
-     * Skips the write that renews a session if the last renewal was less than this long ago, so a session may expire up to this much earlier. Capped
-     * at a tenth of the session's lifetime. Only for express-session with `resave: false`. Default: 0, so every request renews its session.
+     * Skips the write that renews a session if the last renewal was less than this long ago, so a session may expire up
+     * to this much earlier. Capped at a tenth of the session's lifetime. Only for express-session with `resave: false`.
+     * Default: 0, so every request renews its session.
      *
-     * It also skips `session.touch()`. Changes to the data or to `maxAge` are always stored immediately. A call of `session.save()` counts as the
-     * renewal if its request ends within a second. It has no effect with `@fastify/session`, which renews a session by saving it.
+     * It also skips `session.touch()`. Changes to the data or to `maxAge` are always stored immediately. A call of
+     * `session.save()` counts as the renewal if its request ends within a second. It has no effect with
+     * `@fastify/session`, which renews a session by saving it.
      */
     touchAfterMs: number;
   }>;
@@ -72,11 +76,20 @@ interface Repeatable {
 const DAY_MS = 86_400_000;
 /** The stored field that keeps an id whose key is a hash. Since 0.3.0. */
 const LONG_ID = "\0id";
-/** `@fastify/session` has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie` of a loaded session. */
+/**
+ * `@fastify/session` has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie`
+ * of a loaded session.
+ */
 const LOADED = "mosaikLoaded";
-/** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
+/**
+ * express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly
+ * off.
+ */
 const DRIFT_MS = 20;
-/** express-session touches a session that its request has just saved. The save counts as the renewal for this long, the precision of a cookie's expiry. */
+/**
+ * express-session touches a session that its request has just saved. The save counts as the renewal for this long, the
+ * precision of a cookie's expiry.
+ */
 const SAVE_RENEWS_MS = 1_000;
 
 /** A cookie as a request loaded or last saved it. It tells the request's own changes from those of other requests. */
@@ -187,7 +200,10 @@ export function sessionStore<Store extends object>(
   return new SessionStore() as unknown as Store;
 }
 
-/** Returns the nearest class that stores nothing itself. A method inherited from a memory store would use that store's empty local map. */
+/**
+ * Returns the nearest class that stores nothing itself. A method inherited from a memory store would use that store's
+ * empty local map.
+ */
 function baseWithoutStorage(Store: abstract new () => object): new () => StoreBase {
   let { prototype } = Store;
   while ("get" in prototype) prototype = Object.getPrototypeOf(prototype);
@@ -210,7 +226,10 @@ function markingLoaded(id: string, done: Done<Session | null>): Done<Session | n
   };
 }
 
-/** express-session sends the headers while it saves, so a client could follow a redirect to another node before the session is there. */
+/**
+ * express-session sends the headers while it saves, so a client could follow a redirect to another node before the
+ * session is there.
+ */
 async function holdingResponse({ req }: Served, saved: Promise<void>): Promise<void> {
   const response = req?.res;
   if (typeof response?.cork !== "function" || response.writableEnded) return saved;
@@ -222,7 +241,10 @@ async function holdingResponse({ req }: Served, saved: Promise<void>): Promise<v
   }
 }
 
-/** The sessions of a group, by their ids. An entry's lifetime decides when its session ends, because `touch` leaves the stored cookie as it is. */
+/**
+ * The sessions of a group, by their ids. An entry's lifetime decides when its session ends, because `touch` leaves the
+ * stored cookie as it is.
+ */
 class Sessions {
   readonly #group: CollectionGroup;
   readonly #options: SessionOptions;
@@ -369,7 +391,10 @@ class Sessions {
     return Math.min(Date.now() + (this.#options.ttlMs ?? DAY_MS), DATE_MS_MAX);
   }
 
-  /** When a session ends, given that other requests may have renewed it or changed its `maxAge`, as far as this node knows. */
+  /**
+   * When a session ends, given that other requests may have renewed it or changed its `maxAge`, as far as this node
+   * knows.
+   */
   #sharedExpiryOf(id: string, session: Session): number {
     const entry = this.#readLocalSession(id);
     if (entry?.expiresInMs === undefined) return this.#expiryOf(session);
@@ -393,7 +418,10 @@ class Sessions {
   }
 }
 
-/** `@fastify/session` 11.2 keeps a session's key when it regenerates the session, and changes the generation. Older sessions have none. */
+/**
+ * `@fastify/session` 11.2 keeps a session's key when it regenerates the session, and changes the generation. Older
+ * sessions have none.
+ */
 function generationOf(id: string, session: Session): string {
   return session.__fastifySessionMetadata?.generation ?? id;
 }

@@ -16,7 +16,10 @@ export type StoreOptions = {
 
 const FIELDS = ["name", "timeoutMs", "consistency"];
 
-/** @param more - names of further options @throws `bad-option` */
+/**
+ * @param more - names of further options
+ * @throws `bad-option`
+ */
 export function checkStoreOptions(options: StoreOptions, more: readonly string[] = []): void {
   checkFields(options, "options", [...FIELDS, ...more]);
   const { consistency } = options;

@@ -6,7 +6,8 @@ export type ExpiringWrite<T> = (lifetime: Lifetime & LeaseOptions) => Promise<T>
 export const DATE_MS_MAX = 8.64e15;
 
 /**
- * Writes an entry that expires by the wall clock. While the group is still being upgraded, calls `retry` with a TTL instead.
+ * Writes an entry that expires by the wall clock. While the group is still being upgraded, calls `retry` with a TTL
+ * instead.
  *
  * @param endMs - a time on the clock of `Date.now()`
  */
@@ -29,7 +30,10 @@ export function ttlUntil(endMs: number, timeoutMs: number | undefined): Lifetime
   return { ttlMs: Math.max(1, endMs - Date.now()), timeoutMs };
 }
 
-/** Adds the remaining lifetime to the node's clock. Libraries read the global `Date`, which a test may have fixed, but the node does not. */
+/**
+ * Adds the remaining lifetime to the node's clock. Libraries read the global `Date`, which a test may have fixed, but
+ * the node does not.
+ */
 function onNodeClock(group: CollectionGroup, endMs: number): Date {
   const { clock } = internalsOf(group)?.access.env ?? runningEnv();
   const nodeMs = clock.wallMs();

@@ -76,7 +76,11 @@ export async function writeAll<T>(
   }
 }
 
-/** Rejects a target that must not be replaced, such as `/dev/null`. @throws `CliFailure` */
+/**
+ * Rejects a target that must not be replaced, such as `/dev/null`.
+ *
+ * @throws `CliFailure`
+ */
 async function checkTarget(path: string): Promise<void> {
   const found = await files.stat(path).catch(() => undefined);
   if (found === undefined || found.isFile()) return;

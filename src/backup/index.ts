@@ -1,5 +1,6 @@
 /**
- * The backup engine, which `mosaik backup`, `restore` and `discard` run. `src/cli` parses their arguments, finds the node, and prints the results.
+ * The backup engine, which `mosaik backup`, `restore` and `discard` run. `src/cli` parses their arguments, finds the
+ * node, and prints the results.
  *
  * - `save/`: reads groups from a `BackupSource` in a consistent order, and writes them to a folder with a manifest.
  * - `series/`: daily full backups with increments, their histories and their expiry.

@@ -3,8 +3,8 @@ import type { Secret } from "../identity/index.ts";
 import type { CliCall } from "./cli-command.ts";
 
 /**
- * Reads the group secrets that `status` and `ui` prove. An unusable one only leaves its group hidden, because a health check often inherits the
- * service's variables without the right to read its files.
+ * Reads the group secrets that `status` and `ui` prove. An unusable one only leaves its group hidden, because a health
+ * check often inherits the service's variables without the right to read its files.
  */
 export async function readGroupSecrets({
   settings,

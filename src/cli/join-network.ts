@@ -19,7 +19,10 @@ const NAMED_MAX = 5;
 interface JoinOptions {
   /** The address where this process listens. Default: a free port, on loopback if all bootstrap addresses are there. */
   readonly listen?: string | undefined;
-  /** False for a bootstrap node, which does not wait for peers. Only such a node announces itself through `mdns` or `dht`. */
+  /**
+   * False for a bootstrap node, which does not wait for peers. Only such a node announces itself through `mdns` or
+   * `dht`.
+   */
   readonly needsPeers?: boolean;
   /** True if the command joins no group. Default: the opposite of `needsPeers`. */
   readonly isBeacon?: boolean;
@@ -82,8 +85,9 @@ function printWarnings(settings: Settings, output: CliCall["output"]): void {
 }
 
 /**
- * The secret, tickets and admission rule of a command that joins as a peer. An admitted peer learns about all others and forwards that to the peers it
- * admits, so a command that is admitted by a ticket must not admit unauthenticated peers.
+ * The secret, tickets and admission rule of a command that joins as a peer. An admitted peer learns about all others
+ * and forwards that to the peers it admits, so a command that is admitted by a ticket must not admit unauthenticated
+ * peers.
  *
  * @throws `CliFailure`
  */
@@ -108,7 +112,8 @@ interface Sources {
 /**
  * Makes the network dial the nodes that the search finds, each by its id.
  *
- * @returns false once the search is over and its nodes have had `timeoutMs` to answer. It stays pending after `signal` aborts
+ * @returns false once the search is over and its nodes have had `timeoutMs` to answer. It stays pending after `signal`
+ * aborts
  */
 function dialAnnounced(
   network: Network,

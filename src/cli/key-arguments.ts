@@ -5,7 +5,11 @@ import { exactNumber } from "../typed-json/index.ts";
 
 export const KEY_TYPE_OPTION = { type: "string", value: "TYPE", help: "KEY is a string, number or bigint" } as const;
 
-/** Every key that the text may mean, the string first. With `--key-type`, only the key of that type. @throws `CliFailure` */
+/**
+ * Every key that the text may mean, the string first. With `--key-type`, only the key of that type.
+ *
+ * @throws `CliFailure`
+ */
 export function possibleKeys(text: string, type: string | undefined): readonly Key[] {
   const number = Number.isFinite(Number(text)) && String(Number(text)) === text ? Number(text) : exactNumber(text);
   const keys: Key[] = [text];
@@ -30,7 +34,11 @@ interface Keys {
   keys(): Iterable<Key>;
 }
 
-/** The key that `--key-type` selects, or else the one that exists. @throws `CliFailure` if several exist */
+/**
+ * The key that `--key-type` selects, or else the one that exists.
+ *
+ * @throws `CliFailure` if several exist
+ */
 export function knownKey(map: Keys, text: string, type: string | undefined): Key | undefined {
   const possible = possibleKeys(text, type);
   if (type !== undefined) return possible[0];

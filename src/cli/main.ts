@@ -19,7 +19,11 @@ export interface ProcessContext {
   readonly idle?: Promise<unknown>;
 }
 
-/** Runs one call of `mosaik`. @returns the exit code */
+/**
+ * Runs one call of `mosaik`.
+ *
+ * @returns the exit code
+ */
 export async function main(args: readonly string[], context: ProcessContext): Promise<number> {
   // Determined before parsing, so that usage errors are printed as JSON too.
   const output = new Output(ownArguments(args).includes("--json"), context);

@@ -73,8 +73,8 @@ export interface CollectionUse {
 }
 
 /**
- * Asks the members how they have defined a collection. The first write decides the kind of an empty collection, so a write of the wrong kind would make
- * the service's own calls fail.
+ * Asks the members how they have defined a collection. The first write decides the kind of an empty collection, so a
+ * write of the wrong kind would make the service's own calls fail.
  *
  * @throws `CliFailure` if a member has opened it as a different kind
  */

@@ -15,7 +15,10 @@ import {
 import { BROADCAST_MS, SignalBroadcastDetector } from "./signal-broadcast-detector.ts";
 import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
-/** Readings of two clocks that all processes of a host share. The monotonic one may pause while the host is suspended, and the other may jump. */
+/**
+ * Readings of two clocks that all processes of a host share. The monotonic one may pause while the host is suspended,
+ * and the other may jump.
+ */
 interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -45,7 +48,10 @@ export interface ProgramEnd {
   readonly isCutShort: boolean;
 }
 
-/** The first argument of a process that is a guard. The other ones are the program and its arguments; a backup guard has none. */
+/**
+ * The first argument of a process that is a guard. The other ones are the program and its arguments; a backup guard has
+ * none.
+ */
 export const GUARD = "--guard";
 
 /** The exit codes that shells use for a program that does not run. */
@@ -81,8 +87,8 @@ export function sendOrder(guard: ChildProcess | undefined, order: GuardOrder): v
 /**
  * Runs a program, and kills it with its descendants when the lease holder is gone.
  *
- * The lease holder cannot do this itself, because it may be killed with `kill -9` or suspended while the lease expires. So it
- * regularly sends how much longer the program may run, and the guard enforces that deadline.
+ * The lease holder cannot do this itself, because it may be killed with `kill -9` or suspended while the lease expires.
+ * So it regularly sends how much longer the program may run, and the guard enforces that deadline.
  */
 export function runGuard(program: readonly string[]): void {
   // The parent died while this process was loading, so no program has started.
@@ -100,7 +106,10 @@ class Guard {
   readonly #witness: SignalBroadcastDetector | undefined;
   /** At a terminal, also sees the signals for the shell's job. */
   readonly #jobWitness: SignalBroadcastDetector | undefined;
-  /** At a terminal this guard is part of the shell's job, which `kill -STOP %1` suspends as a whole. Its backup runs outside the job. */
+  /**
+   * At a terminal this guard is part of the shell's job, which `kill -STOP %1` suspends as a whole. Its backup runs
+   * outside the job.
+   */
   readonly #backup: ChildProcess | undefined;
   #family: Family | undefined;
   #mayStart: boolean;
@@ -108,7 +117,10 @@ class Guard {
   #hasFamilyGotSigterm = false;
   #hasGroupGotSigterm = false;
   #limit: NodeJS.Timeout | undefined;
-  /** The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also kills the program. */
+  /**
+   * The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also
+   * kills the program.
+   */
   #limitWallMs = Number.POSITIVE_INFINITY;
 
   constructor(program: readonly string[]) {
@@ -235,7 +247,8 @@ class Guard {
 
   /** Ends the processes that the program left behind. */
   async #endChildren(): Promise<void> {
-    // The SIGTERM that ended the program may have reached them too, and many programs treat a second one as an order to abort.
+    // The SIGTERM that ended the program may have reached them too, and many programs treat a second one as an order to
+    // abort.
     if (await isGoneWithin(this.#family, BROADCAST_MS)) return;
     if (!this.#hasFamilyGotSigterm) {
       if (this.#hasGroupGotSigterm) signalOutsiders(this.#family, "SIGTERM");

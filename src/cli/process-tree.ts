@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 
 /**
- * Identifies a program and its descendants, except those that start a new session, as daemons do. Without a usable `/proc`, only the
- * program's process group can be found. Plain JSON, because several processes need it.
+ * Identifies a program and its descendants, except those that start a new session, as daemons do. Without a usable
+ * `/proc`, only the program's process group can be found. Plain JSON, because several processes need it.
  */
 export interface Family {
   readonly pid: number;
@@ -25,29 +25,32 @@ interface ProcessInfo {
   readonly isAlive: boolean;
 }
 
-/** The variable that lists the marks of all families that a process belongs to. There are several if `mosaik` runs `mosaik`. */
+/**
+ * The variable that lists the marks of all families that a process belongs to. There are several if `mosaik` runs
+ * `mosaik`.
+ */
 const MARKS = "MOSAIK_GUARDS";
 /** Only a process blocked on a broken disk survives SIGKILL for longer. */
 const KILLED_MS = 500;
 const POLL_MS = 20;
 const HAS_PROC = hasOwnProc();
 /**
- * On Windows, a detached process loses the console. One that is not detached gets Ctrl-C directly, and the system kills it when its parent
- * dies.
+ * On Windows, a detached process loses the console. One that is not detached gets Ctrl-C directly, and the system kills
+ * it when its parent dies.
  */
 export const SHARES_CONSOLE = process.platform === "win32";
 
 /**
- * Whether programs stay in this process's group. Node can only create a process group together with a session, which has no terminal.
- * The descendants must then be found through `/proc`, so this is always false without it.
+ * Whether programs stay in this process's group. Node can only create a process group together with a session, which
+ * has no terminal. The descendants must then be found through `/proc`, so this is always false without it.
  */
 export function sharesTerminal(): boolean {
   return infoOf(process.pid)?.hasTerminal === true;
 }
 
 /**
- * Whether a guard may stay in this process's group. If PID 1 is a script in that group, as in `docker run -t`, its own children cannot be told
- * apart from the program's orphans.
+ * Whether a guard may stay in this process's group. If PID 1 is a script in that group, as in `docker run -t`, its own
+ * children cannot be told apart from the program's orphans.
  */
 export function canShareTerminal(): boolean {
   return sharesTerminal() && (process.pid === 1 || infoOf(1)?.group !== infoOf(process.pid)?.group);
@@ -75,9 +78,11 @@ export function signalFamily(family: Family | undefined, signal: NodeJS.Signals)
 }
 
 /**
- * Signals only the program's process group. A supervisor puts its workers into other groups so that it decides which signals they get.
+ * Signals only the program's process group. A supervisor puts its workers into other groups so that it decides which
+ * signals they get.
  *
- * @param wasForJob - the shared group has received the signal, which missed a program that created its own group, as `timeout` does
+ * @param wasForJob - the shared group has received the signal, which missed a program that created its own group, as
+ * `timeout` does
  */
 export function signalProgram(family: Family | undefined, signal: NodeJS.Signals, wasForJob = false): void {
   if (family === undefined) return;
@@ -168,7 +173,10 @@ function infoOf(pid: number): ProcessInfo | undefined {
   return { ...ids, hasTerminal: terminal !== "0", startTicks: Number(fields[19]), isAlive };
 }
 
-/** False on other systems than Linux, and if `/proc` belongs to a different PID namespace, where the same ids mean other processes. */
+/**
+ * False on other systems than Linux, and if `/proc` belongs to a different PID namespace, where the same ids mean other
+ * processes.
+ */
 function hasOwnProc(): boolean {
   if (process.platform !== "linux") return false;
   try {
@@ -191,7 +199,10 @@ function readProc(pid: number, file: string): string | undefined {
   }
 }
 
-/** @param signal - 0 only checks. @returns false if the group is empty */
+/**
+ * @param signal - 0 only checks.
+ * @returns false if the group is empty
+ */
 function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
   // Windows has no process groups.
   return send(process.platform === "win32" ? pid : -pid, signal);

@@ -14,7 +14,11 @@ export interface DhtListing<Listed = ListedRecord> {
   readonly problem: string | undefined;
 }
 
-/** Reads the records under each of the secrets, and dials their addresses. @throws `CliFailure`, `bad-option`, the reason of `signal` */
+/**
+ * Reads the records under each of the secrets, and dials their addresses.
+ *
+ * @throws `CliFailure`, `bad-option`, the reason of `signal`
+ */
 export async function readDht(
   settings: Settings,
   signal: AbortSignal,

@@ -10,7 +10,11 @@ export const DHT_TIMEOUT_MS = 30_000;
 /** The search of the running command. A command that joins the network and also inspects it searches only once. */
 const searches = new WeakMap<Settings, NodeSearch>();
 
-/** Splits `--at` into plain addresses and searches, and checks that the searches can work. @throws `CliFailure`, `bad-option` */
+/**
+ * Splits `--at` into plain addresses and searches, and checks that the searches can work.
+ *
+ * @throws `CliFailure`, `bad-option`
+ */
 export async function sourcesOf({ bootstrap, secret }: Settings): Promise<BootstrapSources> {
   const { splitBootstrap } = await import("../inspection/index.ts");
   const { addresses, kinds } = splitBootstrap(bootstrap);
@@ -20,7 +24,8 @@ export async function sourcesOf({ bootstrap, secret }: Settings): Promise<Bootst
 }
 
 /**
- * Starts the read-only search of a command, which lasts until `endSearch`. Undefined if `--at` has neither `mdns` nor `dht`.
+ * Starts the read-only search of a command, which lasts until `endSearch`. Undefined if `--at` has neither `mdns` nor
+ * `dht`.
  *
  * @throws `CliFailure`, `bad-option`
  */

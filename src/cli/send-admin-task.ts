@@ -5,7 +5,11 @@ import type { CliCall } from "./cli-command.ts";
 /** Tasks whose outcome matters after an error. */
 const CHANGES: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "leave", "recover", "remove", "write-sql"]);
 
-/** As `operateNode`, for tasks whose answer has no bytes. @throws `CliFailure` */
+/**
+ * As `operateNode`, for tasks whose answer has no bytes.
+ *
+ * @throws `CliFailure`
+ */
 export async function operateGroup(
   call: Pick<CliCall, "settings" | "signals">,
   request: OperatorRequest,

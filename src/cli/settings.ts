@@ -55,13 +55,19 @@ export class Settings extends NodeSettings {
     return isNamed ? this : new Settings({ ...this.#given, network: name }, this.#variables);
   }
 
-  /** `--network` and `--at` as they were given, for a command that people copy. Variables are set in their shell, too. */
+  /**
+   * `--network` and `--at` as they were given, for a command that people copy. Variables are set in their shell, too.
+   */
   get networkOptions(): string {
     const [network, at] = ["network", "at"].map((name) => this.#given[name] as string | undefined);
     return shellOptions({ network, at });
   }
 
-  /** `--expect`, or else MOSAIK_EXPECT. @throws `CliFailure` */
+  /**
+   * `--expect`, or else MOSAIK_EXPECT.
+   *
+   * @throws `CliFailure`
+   */
   expect(max?: number): number | undefined {
     const given = this.#given["expect"] as string | undefined;
     if (given !== undefined) return countOf("expect", given.trim(), max);
@@ -88,14 +94,21 @@ export class Settings extends NodeSettings {
     return bootstrap;
   }
 
-  /** Whether a command that could also use the network goes through a data directory. Options take precedence over variables. */
+  /**
+   * Whether a command that could also use the network goes through a data directory. Options take precedence over
+   * variables.
+   */
   get prefersDataDir(): boolean {
     return (
       this.#given["data-dir"] !== undefined || (this.#given["at"] === undefined && this.optionalDataDir !== undefined)
     );
   }
 
-  /** The data directory of the node to operate. @throws `CliFailure` if none is named */
+  /**
+   * The data directory of the node to operate.
+   *
+   * @throws `CliFailure` if none is named
+   */
   requireDataDir(): string {
     const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
     if (path !== undefined) return path;
@@ -128,7 +141,11 @@ export function durationMs(option: string, text: unknown): number | undefined {
   return ms > 0 ? Math.max(1, Math.round(ms)) : 0;
 }
 
-/** Reads a whole number. @throws `CliFailure` */
+/**
+ * Reads a whole number.
+ *
+ * @throws `CliFailure`
+ */
 export function countOf(option: string, text: string, max = Number.MAX_SAFE_INTEGER): number {
   const count = /^\d{1,16}$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= max) return count;

@@ -12,10 +12,11 @@ const LATE_MS = 1_000;
 const SCRIPT = `for name; do trap "echo SIG$name; caught=1" $name; done; caught=1; while [ "$caught" ]; do caught=; read line; done`;
 
 /**
- * Detects signals that were sent to all processes, as systemd does, or to a whole job, as Ctrl-C does. Those must not be delivered twice.
+ * Detects signals that were sent to all processes, as systemd does, or to a whole job, as Ctrl-C does. Those must not
+ * be delivered twice.
  *
- * Node does not expose a signal's sender, so an idle shell serves as the witness. The guard itself would not do, because `killall node`
- * reaches it but not the program. Without a shell, every signal is forwarded.
+ * Node does not expose a signal's sender, so an idle shell serves as the witness. The guard itself would not do,
+ * because `killall node` reaches it but not the program. Without a shell, every signal is forwarded.
  */
 export class SignalBroadcastDetector {
   #seen: { readonly name: string; readonly atMs: number }[] = [];

@@ -28,7 +28,8 @@ export class EndSignals {
 
   constructor() {
     for (const name of END_SIGNALS) process.on(name, () => this.#onSignal(name));
-    // Without a handler, SIGUSR1 would open Node's debugger and SIGUSR2 would kill a process that is still waiting to run its program.
+    // Without a handler, SIGUSR1 would open Node's debugger and SIGUSR2 would kill a process that is still waiting to
+    // run its program.
     for (const name of OTHER_SIGNALS) process.on(name, () => this.#receiver?.(name));
     // pm2's `shutdown_with_message` replaces the signal, which Windows cannot deliver.
     if (process.env["pm_id"] !== undefined)
@@ -47,7 +48,11 @@ export class EndSignals {
     return reason === "SIGPIPE" ? EXIT.done : exitCodeOfSignal(reason);
   }
 
-  /** Lets the command's work continue for `graceMs` after SIGTERM. @returns a signal that aborts without that delay */
+  /**
+   * Lets the command's work continue for `graceMs` after SIGTERM.
+   *
+   * @returns a signal that aborts without that delay
+   */
   delayTermination(graceMs: number): AbortSignal {
     this.#graceMs = graceMs;
     return this.#stopping.signal;

@@ -1,6 +1,7 @@
 /**
- * Values as people type and read them. Plain JSON cannot express every value that a service stores, so `--typed` writes the others as objects with one
- * tag, such as `{"$bigint": "5"}`. What a command prints with `--typed`, another reads back as the same value.
+ * Values as people type and read them. Plain JSON cannot express every value that a service stores, so `--typed` writes
+ * the others as objects with one tag, such as `{"$bigint": "5"}`. What a command prints with `--typed`, another reads
+ * back as the same value.
  */
 
 import { wrongUsage } from "../terminal/index.ts";
@@ -15,7 +16,11 @@ export function needsTags(value: unknown): boolean {
   return !isPlain || Object.values(value).some(needsTags);
 }
 
-/** Reads a value that a user typed. @throws `CliFailure`, without the value, which may be a secret */
+/**
+ * Reads a value that a user typed.
+ *
+ * @throws `CliFailure`, without the value, which may be a secret
+ */
 export function parseValue(what: string, text: string, isTyped: boolean): unknown {
   const json = text.replace(/^\ufeff/, "");
   let value: unknown;

@@ -1,4 +1,5 @@
-// Whatever lies between a client and a gateway may resend a request, so an answer describes only one copy unless it is a proof for all.
+// Whatever lies between a client and a gateway may resend a request, so an answer describes only one copy unless it is
+// a proof for all.
 import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
@@ -36,9 +37,9 @@ export class Batch<Call extends BatchedCall> {
   readonly #kind: CallKind;
   readonly #numbers: ClientSession | undefined;
   /**
-   * The latest `sentAt` that a resend may claim: the time of the first attempt on the gateway clock that is furthest ahead. If this host was suspended,
-   * its clocks may have stopped, and the request looks younger than it is. The group may have forgotten the first attempt by then, so a later `sentAt`
-   * could make it apply the request twice.
+   * The latest `sentAt` that a resend may claim: the time of the first attempt on the gateway clock that is furthest
+   * ahead. If this host was suspended, its clocks may have stopped, and the request looks younger than it is. The group
+   * may have forgotten the first attempt by then, so a later `sentAt` could make it apply the request twice.
    */
   #sentAtMax: number;
 
@@ -74,7 +75,8 @@ export class Batch<Call extends BatchedCall> {
     const { fields } = this;
     const sentAt = Math.min(this.#connection.gateways.timeAgo(this.ageMs), this.#sentAtMax);
     const isSkewed = Math.abs(sentAt - (fields.sentAt as number)) > SKEW_MS_MIN;
-    // Every third attempt keeps its time. Behind one URL, two clocks may alternate, so that each correction would reach the wrong one.
+    // Every third attempt keeps its time. Behind one URL, two clocks may alternate, so that each correction would reach
+    // the wrong one.
     const keepsTime = failures % 3 === 2;
     if (this.#numbers && isSkewed && !keepsTime) fields.sentAt = sentAt;
     const { session, seq } = fields;
@@ -95,7 +97,11 @@ export class Batch<Call extends BatchedCall> {
     this.end();
   }
 
-  /** Settles the calls that the reply decides. @returns why the others have to be sent again */
+  /**
+   * Settles the calls that the reply decides.
+   *
+   * @returns why the others have to be sent again
+   */
   receive(reply: GatewayReply, settle: (call: Call, answer: CallAnswer) => void): Failure | undefined {
     if (this.isOver) return undefined;
     const { session } = this.#connection;

@@ -22,7 +22,11 @@ export function check(name: string, value: unknown, rule: Rule): void {
   if (!isInRange) throw badOption(name, `must be a number from ${min} to ${max}, got ${got}`);
 }
 
-/** Checks options that the gateway never sees. @throws `bad-option` */
+/**
+ * Checks options that the gateway never sees.
+ *
+ * @throws `bad-option`
+ */
 export function checkOptions<T extends object>(options: T, rules: Readonly<Record<string, Rule>>): T {
   if (!isObject(options) || isSignal(options)) {
     const got = isSignal(options) ? "an AbortSignal" : options === null ? "null" : typeof options;
@@ -37,7 +41,11 @@ export function checkOptions<T extends object>(options: T, rules: Readonly<Recor
   return options;
 }
 
-/** Returns the result of the callback `name`. @throws `bad-option` if it is a promise */
+/**
+ * Returns the result of the callback `name`.
+ *
+ * @throws `bad-option` if it is a promise
+ */
 export function synchronous<T>(name: string, result: T): T {
   if (typeof (result as Promise<T>)?.then !== "function") return result;
   (result as Promise<T>).then(undefined, () => {});

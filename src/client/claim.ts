@@ -22,8 +22,8 @@ type Grant = number | false;
 type ClaimOptions = Readonly<{ mayWait: boolean; timeoutMs: number; signal: AbortSignal | undefined }>;
 
 /**
- * A claim to a lock, from request to release. Each renews itself, because in workerd a shared timer would end with the incoming request
- * that started it. Their renewals still share requests.
+ * A claim to a lock, from request to release. Each renews itself, because in workerd a shared timer would end with the
+ * incoming request that started it. Their renewals still share requests.
  */
 export class RemoteClaim {
   readonly #connection: ClientConnection;
@@ -87,7 +87,10 @@ export class RemoteClaim {
     }
   }
 
-  /** Only the first of this client's claims to a lock waits at the gateway, or each release would make all of them ask again. */
+  /**
+   * Only the first of this client's claims to a lock waits at the gateway, or each release would make all of them ask
+   * again.
+   */
   async #awaitGrant(): Promise<void> {
     const { env, lockWaits } = this.#connection;
     const lock = encode(this.#name, this.#key);
@@ -193,8 +196,9 @@ export class RemoteClaim {
   }
 
   /**
-   * Every write or renewal renews all claims of the session, so one that is over must be released, however often that fails. In workerd this runs for any
-   * incoming request, which may not use the claim's signals and timer, so a promise notifies the claim's own request.
+   * Every write or renewal renews all claims of the session, so one that is over must be released, however often that
+   * fails. In workerd this runs for any incoming request, which may not use the claim's signals and timer, so a promise
+   * notifies the claim's own request.
    */
   readonly #review = (): void => {
     if (this.#safeMs) return;

@@ -9,7 +9,11 @@ import type { RemoteOn } from "./types.ts";
 export interface RemoteDraft {
   readonly on: RemoteOn;
   readonly targets: readonly WriteTarget[];
-  /** Returns the encoded writes so far that can change this key. @param test - default: `overlaps` */
+  /**
+   * Returns the encoded writes so far that can change this key.
+   *
+   * @param test - default: `overlaps`
+   */
   writesTo(name: string, key: unknown, test?: typeof overlaps): readonly string[];
   /** Returns the encoded writes. Any later use of `on` throws. */
   end(): readonly string[];

@@ -1,8 +1,10 @@
 /**
- * `mosaik/client`: collections and state machines through an HTTP gateway, without a replica. It needs only the globals of the web platform.
+ * `mosaik/client`: collections and state machines through an HTTP gateway, without a replica. It needs only the globals
+ * of the web platform.
  *
- * A method of `collection.ts` encodes a call. `connection.ts` passes it to a sender (`sender.ts`), which batches and resends calls, and `gateways.ts`
- * makes each HTTP request. Transactions, locks, workers and watches build on these. The build keeps only what the client uses of other folders.
+ * A method of `collection.ts` encodes a call. `connection.ts` passes it to a sender (`sender.ts`), which batches and
+ * resends calls, and `gateways.ts` makes each HTTP request. Transactions, locks, workers and watches build on these.
+ * The build keeps only what the client uses of other folders.
  */
 import type { OneOrMore } from "../env/index.ts";
 import { openClient } from "./client.ts";
@@ -29,8 +31,9 @@ export type {
 } from "./types.ts";
 
 /**
- * Creates a client of a gateway, for a process that holds no replica. It makes no request yet. With several URLs, it starts at a random one and
- * moves on when that fails. A script or a serverless function need not close it, unless it holds a lock, worker or watch.
+ * Creates a client of a gateway, for a process that holds no replica. It makes no request yet. With several URLs, it
+ * starts at a random one and moves on when that fails. A script or a serverless function need not close it, unless it
+ * holds a lock, worker or watch.
  *
  * @example
  * const shop = connect("http://127.0.0.1:8080", { token: process.env.MOSAIK_HTTP_TOKEN ?? "" });

@@ -1,4 +1,5 @@
-// An `update` takes two requests, so later writes to its key wait for it here. They would otherwise overtake it, and updates would conflict with each other.
+// An `update` takes two requests, so later writes to its key wait for it here. They would otherwise overtake it, and
+// updates would conflict with each other.
 import { type KindMethods, METHODS } from "../collections/index.ts";
 import { type Deadline, deferred } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
@@ -12,7 +13,10 @@ export const RETRY_MS_MIN = 1_000;
 /** The key of a cell, whose writes have a value where others have their key. */
 export const CELL = Symbol();
 
-/** What a write changes. Without a key, that is the whole collection, unless a read reveals the kind: see `node/written-keys.ts`. */
+/**
+ * What a write changes. Without a key, that is the whole collection, unless a read reveals the kind: see
+ * `node/written-keys.ts`.
+ */
 export type WriteTarget = readonly [collection: string, key?: unknown, method?: string, input?: readonly unknown[]];
 /** In workerd, a write stops with the request that made it, so its turn also ends with time. */
 type Turn = Readonly<{ ended: Promise<unknown>; endMs: number }>;
@@ -92,7 +96,10 @@ function writeAfterUpdates(
   });
 }
 
-/** @param write - gets the time that is left, and a function that lets the next write start before this one has its result */
+/**
+ * @param write - gets the time that is left, and a function that lets the next write start before this one has its
+ * result
+ */
 export async function takeTurn<R>(
   connection: ClientConnection,
   targets: readonly WriteTarget[],

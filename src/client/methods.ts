@@ -4,9 +4,13 @@ import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { defined, encode } from "./protocol.ts";
 
-// A client knows only a collection's name, so it offers the methods of every kind, and the gateway rejects the wrong ones.
+// A client knows only a collection's name, so it offers the methods of every kind, and the gateway rejects the wrong
+// ones.
 export const READS = new Set<string>();
-/** Each write, with the first argument that can be its options. The arguments before it are data, whatever they look like. */
+/**
+ * Each write, with the first argument that can be its options. The arguments before it are data, whatever they look
+ * like.
+ */
 export const WRITES: Record<string, number> = {};
 for (const { reads, pages, keyWrites, writes } of Object.values<KindMethods>(METHODS)) {
   for (const name of Object.keys({ ...reads, ...pages })) READS.add(name);
@@ -33,7 +37,11 @@ export function isAmbiguous(method: string, input: readonly unknown[]): boolean 
   return method === "set" && input.length === 2 && !isObject(input[0]);
 }
 
-/** Separates what the gateway gets from the call's deadline. @throws `bad-option`, `not-encodable` */
+/**
+ * Separates what the gateway gets from the call's deadline.
+ *
+ * @throws `bad-option`, `not-encodable`
+ */
 export function encodeWrite(
   connection: ClientConnection,
   name: string,
@@ -52,7 +60,11 @@ export function encodeWrite(
   return [encode(name, method, ...input.slice(0, -1), ...last), deadline];
 }
 
-/** How a fenced write names its lease. @throws `bad-option` */
+/**
+ * How a fenced write names its lease.
+ *
+ * @throws `bad-option`
+ */
 export function claimOf(connection: ClientConnection, lease: unknown): object | undefined {
   const claim = connection.leases.get(lease as object);
   if (!claim && lease !== undefined) throw badOption("lease", "must be a lease of this client");

@@ -1,7 +1,10 @@
 // Reads and writes travel in separate requests, so a read could overtake a write that was made before it.
 import { type ClientEnv, nowMs } from "./waits.ts";
 
-/** A write that is open until `endMs` at most, because in workerd it stops with the request that made it. Or a read, which has a `resume`. */
+/**
+ * A write that is open until `endMs` at most, because in workerd it stops with the request that made it. Or a read,
+ * which has a `resume`.
+ */
 type Entry = Readonly<{ endMs: number; resume?: () => void }>;
 
 /** By collection, a client's writes that have no outcome yet, and the reads that wait for them. */
@@ -30,7 +33,11 @@ export class OpenWrites {
     return new Promise((resume) => queue.add({ endMs: 0, resume }));
   }
 
-  /** Resumes the reads that no write precedes, together, so that they share a request. @returns whether a write is open */
+  /**
+   * Resumes the reads that no write precedes, together, so that they share a request.
+   *
+   * @returns whether a write is open
+   */
   #advance(queue: Set<Entry>): boolean {
     for (const entry of queue) {
       if (entry.endMs > nowMs(this.#env)) return true;

@@ -2,7 +2,9 @@ import { type ErrorCode, MosaikError, mosaikError, type Outcome } from "../env/i
 import { base64Of, encodeAsPlainData, tagged, untagged } from "../typed-json/index.ts";
 import type { ClientEnv } from "./waits.ts";
 
-/** How often a rejected call is retried in case the gateways differ, as during a deploy. The retries take a few seconds. */
+/**
+ * How often a rejected call is retried in case the gateways differ, as during a deploy. The retries take a few seconds.
+ */
 export const DEPLOY_FAILURES_MAX = 16;
 
 /** An error as a gateway sends it. The client describes a failed attempt in the same way. */
@@ -27,7 +29,11 @@ export interface CallAnswer {
 /** The methods that carry a job's value, progress or result, which may contain class instances. */
 const JOB_WRITES: readonly unknown[] = ["add", "save", "finish"];
 
-/** Returns the JSON of a call, which also captures its arguments. @throws `not-encodable` */
+/**
+ * Returns the JSON of a call, which also captures its arguments.
+ *
+ * @throws `not-encodable`
+ */
 export function encode(...call: unknown[]): string {
   return JSON.stringify(JOB_WRITES.includes(call[1]) ? encodeAsPlainData(call, tagged) : tagged(call));
 }
@@ -77,7 +83,10 @@ export function isTransient(error: unknown): boolean {
   return MosaikError.is(error, "group-offline", "outcome-unknown", "session-expired", "overloaded", "storage-full");
 }
 
-/** Whether a worker or watch should ask other gateways for a few seconds. During a deploy, some lack a new collection or token. */
+/**
+ * Whether a worker or watch should ask other gateways for a few seconds. During a deploy, some lack a new collection or
+ * token.
+ */
 export function mayDiffer(error: unknown, failures: number): boolean {
   return (error as Failure)?.code === "not-allowed" && failures < DEPLOY_FAILURES_MAX;
 }

@@ -36,11 +36,17 @@ export type SendOptions = Deadline &
     isInternal: boolean;
     /** The call depends on this history, and fails in a later one. */
     epoch: number;
-    /** The lease that the call renews. A short one cannot wait three seconds for a frozen gateway, or for a long `Retry-After`. */
+    /**
+     * The lease that the call renews. A short one cannot wait three seconds for a frozen gateway, or for a long
+     * `Retry-After`.
+     */
     leaseMs: number;
     /** How long the gateway may hold the call. */
     waitMs: number;
-    /** Resolves with a call whose text is not known yet, or with nothing to drop it. Until then it holds up the calls behind it. */
+    /**
+     * Resolves with a call whose text is not known yet, or with nothing to drop it. Until then it holds up the calls
+     * behind it.
+     */
     later: Promise<readonly [text: string, options: Deadline] | undefined>;
   }>;
 
@@ -67,10 +73,11 @@ interface Call {
 }
 
 /**
- * Sends calls in order, one request at a time. Calls made meanwhile share the next request. `Batch` decides what a reply means for them.
+ * Sends calls in order, one request at a time. Calls made meanwhile share the next request. `Batch` decides what a
+ * reply means for them.
  *
- * There is no background task: whichever waiting call finds the sender free makes the next attempt. In workerd, timers and I/O end with the incoming
- * request that started them, so a task would stop and strand the calls of other requests.
+ * There is no background task: whichever waiting call finds the sender free makes the next attempt. In workerd, timers
+ * and I/O end with the incoming request that started them, so a task would stop and strand the calls of other requests.
  */
 export class CallSender {
   readonly #connection: ClientConnection;
@@ -132,8 +139,9 @@ export class CallSender {
   }
 
   /**
-   * Takes the calls, unless an earlier run has, and makes attempts until they are settled. They are in the order of their deadlines, so one timer
-   * serves them all. Each call starts a run, because a request that workerd terminates loses its microtasks.
+   * Takes the calls, unless an earlier run has, and makes attempts until they are settled. They are in the order of
+   * their deadlines, so one timer serves them all. Each call starts a run, because a request that workerd terminates
+   * loses its microtasks.
    */
   async #watch(calls: Call[]): Promise<void> {
     const { env } = this.#connection;

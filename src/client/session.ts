@@ -4,14 +4,19 @@ import type { ClientEnv } from "./waits.ts";
 /** The group forgets a session after two idle minutes. */
 const IDLE_MS_MAX = 100_000;
 
-/** What a client knows of the group: its history, the latest position, and the session that numbers the client's writes. */
+/**
+ * What a client knows of the group: its history, the latest position, and the session that numbers the client's writes.
+ */
 export class ClientSession {
   id: string | undefined;
   history: string | undefined;
   /** Counts the changes of `history`. */
   epoch = 0;
   position = 0;
-  /** One callback for each lock claim that the group may have. They run after each request that renews them, and when the session ends. */
+  /**
+   * One callback for each lock claim that the group may have. They run after each request that renews them, and when
+   * the session ends.
+   */
   readonly claims = new Set<() => void>();
   readonly #env: ClientEnv;
   #seq = 0;
@@ -26,7 +31,10 @@ export class ClientSession {
     return this.id !== undefined && this.#env.clock.wallMs() < this.#usableUntilMs;
   }
 
-  /** Numbers a request. It avoids a session that the group may not know, where one lost reply would make the outcome unknown. */
+  /**
+   * Numbers a request. It avoids a session that the group may not know, where one lost reply would make the outcome
+   * unknown.
+   */
   next(sentAt: number): object {
     if (!this.id || (!this.isLive && this.claims.size === 0)) {
       this.id = randomName(this.#env);
@@ -36,7 +44,10 @@ export class ClientSession {
     return { session: this.id, seq: ++this.#seq, sentAt };
   }
 
-  /** Keeps the session in use. A request may still arrive, and only a later one of the same session prevents it from overtaking newer writes. */
+  /**
+   * Keeps the session in use. A request may still arrive, and only a later one of the same session prevents it from
+   * overtaking newer writes.
+   */
   keep(): void {
     this.#usableUntilMs = Infinity;
   }

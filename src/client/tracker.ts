@@ -4,7 +4,10 @@ import type { WriteTarget } from "./key-order.ts";
 import type { RemoteOn } from "./types.ts";
 import type { ClientEnv } from "./waits.ts";
 
-/** Tracks plain reads inside a transaction's callback. That takes the context of a call, which only Node provides: see `node/read-tracker.ts`. */
+/**
+ * Tracks plain reads inside a transaction's callback. That takes the context of a call, which only Node provides: see
+ * `node/read-tracker.ts`.
+ */
 export interface ReadTracker {
   /** Calls `run`, and appends to `checks` when it has ended. */
   run(connection: ClientConnection, draft: RemoteDraft, checks: unknown[], run: (on: RemoteOn) => unknown): unknown;

@@ -13,7 +13,10 @@ export function nowMs(env: ClientEnv): number {
   return env.clock.monotonicUs() / 1_000;
 }
 
-/** The time since a reading, by the clock that has advanced more. The monotonic one may stop while the host is suspended. */
+/**
+ * The time since a reading, by the clock that has advanced more. The monotonic one may stop while the host is
+ * suspended.
+ */
 export function msSince(env: ClientEnv, reading: ClockReading): number {
   const { us, wallMs } = readClocks(env);
   return Math.max((us - reading.us) / 1_000, wallMs - reading.wallMs);

@@ -6,7 +6,10 @@ import { type ClientEnv, within } from "./waits.ts";
 export const SILENCE_MS = 6_000;
 /** A watch logs after this many silences with no keep-alive in between. */
 const SILENCES_MAX = 3;
-/** A watch throws after this many consecutive responses end at a value that the gateway cannot decode. Another gateway may have a newer codec. */
+/**
+ * A watch throws after this many consecutive responses end at a value that the gateway cannot decode. Another gateway
+ * may have a newer codec.
+ */
 const ERRORS_MAX = 8;
 
 /** Reads the responses of one watch, and reports trouble that reconnecting does not cure. */

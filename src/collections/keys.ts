@@ -6,7 +6,11 @@ export type Key = string | number | bigint;
 
 const TAG = { text: 0, integer: 1, float: 2, bigint: 3 } as const;
 
-/** Validates a key and returns its stored form. `-0` becomes `0`, as in a `Map`. @throws `bad-option` */
+/**
+ * Validates a key and returns its stored form. `-0` becomes `0`, as in a `Map`.
+ *
+ * @throws `bad-option`
+ */
 export function checkKey(key: unknown): Key {
   if (typeof key === "string") return checkText(key);
   if (typeof key === "number") {
@@ -20,7 +24,11 @@ export function checkKey(key: unknown): Key {
   return key;
 }
 
-/** As `checkKey`, for a collection whose keys have a schema. @throws `schema-rejected` */
+/**
+ * As `checkKey`, for a collection whose keys have a schema.
+ *
+ * @throws `schema-rejected`
+ */
 export function parseKey<K>(collection: string, schema: Schema<K> | undefined, key: K): Key {
   return checkKey(schema === undefined ? key : parseWithSchema(schema, key, `a key of \`${collection}\``));
 }

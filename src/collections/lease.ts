@@ -4,21 +4,24 @@ import type { LeasePrecondition } from "./state/index.ts";
 /**
  * A lock that this process holds. It is renewed automatically while the process is running.
  *
- * While the process is disconnected, the group may be restored from a backup, or lose its state because all its in-memory voters restart. The process
- * finds out when it connects to the new group, or after `leaseMs` at the latest. An observer that is still connected to one of the old voters can
- * take 10 seconds to find out.
+ * While the process is disconnected, the group may be restored from a backup, or lose its state because all its
+ * in-memory voters restart. The process finds out when it connects to the new group, or after `leaseMs` at the latest.
+ * An observer that is still connected to one of the old voters can take 10 seconds to find out.
  */
 export interface Lease extends AsyncDisposable {
   /**
-   * The fencing token: greater than that of every earlier holder of an exclusive lock, even across a restore, so an external resource can reject lower ones.
-   * Leases that are granted together, as with `permits` above 1, share a token. Store it in a 64-bit column.
+   * The fencing token: greater than that of every earlier holder of an exclusive lock, even across a restore, so an
+   * external resource can reject lower ones. Leases that are granted together, as with `permits` above 1, share a
+   * token. Store it in a 64-bit column.
    */
   readonly token: number;
   /** Aborts when the lease is lost, but not while the event loop is blocked. */
   readonly signal: AbortSignal;
   /** Whether the lease is still held. It checks the clock, so it is accurate even after the event loop was blocked. */
   readonly isHeld: boolean;
-  /** How long the lock is guaranteed to stay with this process, even without another renewal. 0 if the lease is lost. */
+  /**
+   * How long the lock is guaranteed to stay with this process, even without another renewal. 0 if the lease is lost.
+   */
   readonly expiresInMs: number;
   /**
    * Ends the lease immediately, and resolves once the group has freed the lock. It never rejects, because a failed
@@ -27,10 +30,16 @@ export interface Lease extends AsyncDisposable {
   release(): Promise<void>;
 }
 
-/** What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the application cannot forge them either. */
+/**
+ * What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the
+ * application cannot forge them either.
+ */
 class Proof {
   readonly #precondition: LeasePrecondition;
-  /** The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
+  /**
+   * The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim
+   * elsewhere.
+   */
   #owner: object | undefined;
 
   /** @param precondition - the condition that the group checks */

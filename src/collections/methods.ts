@@ -1,8 +1,10 @@
 /**
- * The methods of each kind of collection, with the number of arguments that each takes before its options. A property has none.
+ * The methods of each kind of collection, with the number of arguments that each takes before its options. A property
+ * has none.
  *
- * Read-only views, the gateway, the client and its types derive their lists from this table, and a test compares the gateway reference with it.
- * The portable client includes this file, so it imports nothing. What a client can call is a wire format.
+ * Read-only views, the gateway, the client and its types derive their lists from this table, and a test compares the
+ * gateway reference with it. The portable client includes this file, so it imports nothing. What a client can call is a
+ * wire format.
  */
 export const METHODS = {
   map: {
@@ -54,8 +56,8 @@ export const METHODS = {
 export const TRACKED_READS: readonly string[] = ["get", "has", "entry"];
 
 /**
- * Writes that a gateway does not offer under this name and signature. A client builds some of them from other calls. They are a separate table so that
- * the portable client does not include them.
+ * Writes that a gateway does not offer under this name and signature. A client builds some of them from other calls.
+ * They are a separate table so that the portable client does not include them.
  */
 const LOCAL_WRITES = {
   map: { setMany: 1, update: 2 },

@@ -4,66 +4,87 @@ import type { Codec, Schema } from "../wire/index.ts";
 import type { Lease } from "./lease.ts";
 import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 
-/** The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in `WriteOptions` failed. */
+/**
+ * The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in
+ * `WriteOptions` failed.
+ */
 export type Written<Result = boolean> = Promise<Positioned<Result>>;
 
 /**
  * Conditions for a write. If one fails, the result is `false` and nothing changes.
  *
- * A method rejects with `bad-option` if you pass an option that it does not support, such as `ttlMs` for `push`. Unknown options are ignored and
- * logged once, and so is an expiry option on `delete` or `clear`. `set` also understands Redis's options, such as `NX` and `EX`.
+ * A method rejects with `bad-option` if you pass an option that it does not support, such as `ttlMs` for `push`.
+ * Unknown options are ignored and logged once, and so is an expiry option on `delete` or `clear`. `set` also
+ * understands Redis's options, such as `NX` and `EX`.
  */
 export type WriteOptions = Deadline &
   Options<{
-    /** Compare-and-swap: writes only if the key was last written at this `position`, which `entry` returns. With 0, the key must not exist. */
+    /**
+     * Compare-and-swap: writes only if the key was last written at this `position`, which `entry` returns. With 0, the
+     * key must not exist.
+     */
     ifPosition: number;
-    /** The lease of a lock that you hold. The write applies only if you still hold that lock when the write reaches the group. */
+    /**
+     * The lease of a lock that you hold. The write applies only if you still hold that lock when the write reaches the
+     * group.
+     */
     lease: Lease;
   }>;
-/** With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with `lease-lost` and changes nothing. */
+/**
+ * With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with
+ * `lease-lost` and changes nothing.
+ */
 export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
 /**
  * When an entry expires. A write with no lifetime makes the entry permanent, even if it had one before.
  *
- * `ttlMs` and `leaseMs` use the group's clock, which never runs faster than real time, so entries never expire early. The clock keeps running
- * during an election or a loss of quorum. It pauses while all voters are down. It also pauses if a majority of the voters restarts while
- * disconnected from the rest. A graceful shutdown and a backup store the clock, to within a second. If all voters crash, or close without a quorum,
- * the clock continues from the last write or graceful shutdown of a voter.
+ * `ttlMs` and `leaseMs` use the group's clock, which never runs faster than real time, so entries never expire early.
+ * The clock keeps running during an election or a loss of quorum. It pauses while all voters are down. It also pauses
+ * if a majority of the voters restarts while disconnected from the rest. A graceful shutdown and a backup store the
+ * clock, to within a second. If all voters crash, or close without a quorum, the clock continues from the last write or
+ * graceful shutdown of a voter.
  *
- * If a process is unreachable for longer than `leaseMs`, its keys expire. The process recreates them when it reconnects, except for:
+ * If a process is unreachable for longer than `leaseMs`, its keys expire. The process recreates them when it
+ * reconnects, except for:
  *
  * - Keys that were written or deleted after they expired.
  * - Keys that it wrote with `{ lease }`, if it no longer holds that lock.
  * - Keys that it wrote in a transaction that required several locks.
  *
- * The group keeps a record of recently expired keys, so that the process knows which ones to recreate. Once the record exceeds 1 MiB of keys (about
- * 5,000 short ones) or 4 MiB of values, the oldest keys may be dropped from it. A deleted key can then reappear in two cases:
+ * The group keeps a record of recently expired keys, so that the process knows which ones to recreate. Once the record
+ * exceeds 1 MiB of keys (about 5,000 short ones) or 4 MiB of values, the oldest keys may be dropped from it. A deleted
+ * key can then reappear in two cases:
  *
  * - The process catches up from a snapshot and cannot tell which of its keys were deleted, so it recreates all of them.
  * - The key has dropped out of the record, and the `delete` arrives just as the process is recreating it.
  *
  * With `expiresAt`:
- * - Once a node's clock reaches the deadline, its reads and writes treat the entry as missing, even without a leader. The leader removes the entry
- *   when its own clock reaches the deadline, and `watch` then reports a `delete`.
- * - Keep your clocks synchronized. A node with a slow clock sees an entry until the leader removes it, and a node with a fast clock hides it early.
- * - A fast clock on the leader removes entries early for all nodes. So does a fast clock on a node that writes to those entries or reads them in a
- *   transaction.
- * - `watch({ initial: true })` skips entries that are past their deadline. If a skipped entry turns out to have been renewed, the watcher receives
- *   it later.
+ * - Once a node's clock reaches the deadline, its reads and writes treat the entry as missing, even without a leader.
+ *   The leader removes the entry when its own clock reaches the deadline, and `watch` then reports a `delete`.
+ * - Keep your clocks synchronized. A node with a slow clock sees an entry until the leader removes it, and a node with
+ *   a fast clock hides it early.
+ * - A fast clock on the leader removes entries early for all nodes. So does a fast clock on a node that writes to those
+ *   entries or reads them in a transaction.
+ * - `watch({ initial: true })` skips entries that are past their deadline. If a skipped entry turns out to have been
+ *   renewed, the watcher receives it later.
  * - `size` scans the whole collection if an entry has expired since the last call.
  * - Whether a write treats an entry as expired depends on when the write was sent, not on when it is applied.
  */
 export type Lifetime = {
-  /** The entry's time to live. It counts on the group's clock, which pauses while the group is down, so the entry never expires early. */
+  /**
+   * The entry's time to live. It counts on the group's clock, which pauses while the group is down, so the entry never
+   * expires early.
+   */
   readonly ttlMs?: number | undefined;
   /**
-   * Keeps the entry while this process runs, like a key with a lease in etcd. The process renews it automatically, and it expires this long after the
-   * group last had contact with the process. Like `ttlMs`, it does not count down while the group is down.
+   * Keeps the entry while this process runs, like a key with a lease in etcd. The process renews it automatically, and
+   * it expires this long after the group last had contact with the process. Like `ttlMs`, it does not count down while
+   * the group is down.
    */
   readonly leaseMs?: number | undefined;
   /**
-   * When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. Unlike with `ttlMs`, neither an outage nor the restore of a
-   * backup extends the entry's life.
+   * When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. Unlike with `ttlMs`, neither
+   * an outage nor the restore of a backup extends the entry's life.
    */
   readonly expiresAt?: number | Date | undefined;
 };
@@ -77,14 +98,14 @@ export type ValueOptions<Value, In> = {
   /**
    * Determines the type of the values and validates writes. It does not validate values that are already stored.
    *
-   * A map's `increment` adds the amount to this node's copy of the value, and validates that sum without transforming it. If the sum is invalid but
-   * the copy was stale, it validates again with the current value, unless this process has written to the key meanwhile. `increment` skips validation
-   * in these cases:
+   * A map's `increment` adds the amount to this node's copy of the value, and validates that sum without transforming
+   * it. If the sum is invalid but the copy was stale, it validates again with the current value, unless this process
+   * has written to the key meanwhile. `increment` skips validation in these cases:
    *
    * - This process has a pending write to the same key, and the call is not part of a transaction.
    * - The schema rejects or transforms the current value. A missing key counts as 0.
-   * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to the schema and checks whether
-   *   it returns a different value.
+   * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to
+   *   the schema and checks whether it returns a different value.
    */
   readonly schema?: Schema<Value, In> | undefined;
   /** Converts values to bytes and back, which class instances need. Default: MessagePack for plain data. */

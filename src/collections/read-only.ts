@@ -21,7 +21,10 @@ export interface WriteMethods<Members> {
   readonly "~members"?: (member: Members) => Members;
 }
 
-/** Compiles only if `methods` has all the members that `ReadsOf` removes. `C` must not be generic, or the compiler cannot tell which those are. */
+/**
+ * Compiles only if `methods` has all the members that `ReadsOf` removes. `C` must not be generic, or the compiler
+ * cannot tell which those are.
+ */
 export function writeMethods<C>(methods: Record<Exclude<keyof C, keyof ReadsOf<C>>, unknown>): WriteMethods<keyof C> {
   return { names: Object.keys(methods) };
 }

@@ -101,7 +101,10 @@ function firstQueues(
   return ranking.first.map((queue) => queueNumbers(state, queue.name, wallMs));
 }
 
-/** The most contended locks of one collection. They are ranked first, because computing statistics for every lock would take far longer. */
+/**
+ * The most contended locks of one collection. They are ranked first, because computing statistics for every lock would
+ * take far longer.
+ */
 function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: number): Generator<LockNumbers, void, void> {
   const ranking = new Ranking<SeenLock>(max, (a, b) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt);
   for (const lock of all) ranking.add(lock);

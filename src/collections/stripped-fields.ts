@@ -1,8 +1,8 @@
 import { kindOf } from "../wire/index.ts";
 
 /**
- * Removes the fields that `stored` lacks from `given`, at any depth. All other values stay as given, because a schema's output may have a different
- * type than its input.
+ * Removes the fields that `stored` lacks from `given`, at any depth. All other values stay as given, because a schema's
+ * output may have a different type than its input.
  *
  * @returns a copy, or `given` itself if no field is missing
  */

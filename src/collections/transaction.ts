@@ -54,7 +54,9 @@ export interface AttemptStep {
   readonly onBlind: (() => void) | undefined;
 }
 
-/** Runs a transaction, and retries it while concurrent writes invalidate its reads. See `CollectionGroup.transaction`. */
+/**
+ * Runs a transaction, and retries it while concurrent writes invalidate its reads. See `CollectionGroup.transaction`.
+ */
 export function transact<R extends NotAsync>(
   access: Access,
   run: (on: On) => R,
@@ -112,7 +114,9 @@ function startedNow<R>(request: () => Request<R>): () => Request<R> {
   };
 }
 
-/** The writes of a transaction share one outcome, so any of their signals aborts it, and the shortest timeout ends it. */
+/**
+ * The writes of a transaction share one outcome, so any of their signals aborts it, and the shortest timeout ends it.
+ */
 function writeWithin<R>(
   draft: TransactionDraft,
   access: Access,
@@ -130,8 +134,8 @@ function writeWithin<R>(
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
 
 /**
- * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one precondition for a whole
- * collection replaces those for its keys. That can only cause more retries.
+ * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one
+ * precondition for a whole collection replaces those for its keys. That can only cause more retries.
  */
 function preconditionsWithin(
   draft: TransactionDraft,

@@ -49,7 +49,10 @@ export interface DiscoveryOptions {
   readonly logger: Logger;
   /** Default: problems appear in the log only. */
   readonly problems?: ProblemReporter;
-  /** When this run of the node started, by the wall clock. Default: now. Must increase with each restart under the same key. */
+  /**
+   * When this run of the node started, by the wall clock. Default: now. Must increase with each restart under the same
+   * key.
+   */
   readonly startMs?: number;
   readonly settings?: Partial<DiscoverySettings>;
   /** Called with an error that indicates a bug in mosaik. Default: the error is logged. */
@@ -71,9 +74,15 @@ export interface DiscoveryService {
   readonly clockOffsetMs: number;
   /** The peers that have stopped responding, but are still in the directory. */
   unreachablePeers(): readonly PeerEntry[];
-  /** Whether the peer has left the directory because it stopped responding, rather than by departing or being rejected. */
+  /**
+   * Whether the peer has left the directory because it stopped responding, rather than by departing or being rejected.
+   */
   wasDroppedAsUnreachable(id: PeerId): boolean;
-  /** Replaces the tickets of this node in one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
+  /**
+   * Replaces the tickets of this node in one signed update.
+   *
+   * @throws `bad-option`, `too-large`. The tickets are unchanged then.
+   */
   changeTickets(tickets: readonly Ticket[]): void;
   readonly admission: NetworkGate;
   /** Resolves once the validators of `require` have their keys, or have failed to fetch them. */
@@ -89,7 +98,11 @@ export interface DiscoveryService {
   inspect(): object;
 }
 
-/** Creates discovery for one node. Nothing is dialled before `start`. @throws `bad-option`, `too-large` */
+/**
+ * Creates discovery for one node. Nothing is dialled before `start`.
+ *
+ * @throws `bad-option`, `too-large`
+ */
 export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   const { env, identity, endpoint, network, logger } = options;
   const bootstrap = checkBootstrap(options.bootstrap);

@@ -67,7 +67,8 @@ export interface Discovery {
   /** This node, as others see it. */
   readonly self: Peer;
   /**
-   * Returns the peer with this id, or `undefined` if this node has not discovered it. The peer may be this node, or exceed the network's `maxRttMs`.
+   * Returns the peer with this id, or `undefined` if this node has not discovered it. The peer may be this node, or
+   * exceed the network's `maxRttMs`.
    */
   get(id: PeerId): Peer | undefined;
   /**
@@ -90,8 +91,8 @@ export interface Discovery {
    */
   advertise(change: Advertisement): void;
   /**
-   * Looks for peers at more addresses, as `host:port` or `<peer-id>@host:port`. Resolves once the peer at each address is known, so
-   * that `get` returns it.
+   * Looks for peers at more addresses, as `host:port` or `<peer-id>@host:port`. Resolves once the peer at each address
+   * is known, so that `get` returns it.
    *
    * @throws `dial-failed`, with the first address that did not answer, or whose catalog entry did not arrive
    * @throws `bad-option`, `closed`
@@ -192,7 +193,8 @@ export class PublicDiscovery implements Discovery {
     const policy = { method: "discovery.dial", logger: this.#logger };
     checkOptions(options, DEADLINE, policy);
     const targets = parseAddresses(addresses, "addresses");
-    // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had answered.
+    // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had
+    // answered.
     if (targets.length === 0 && !Array.isArray(addresses)) throw badOption("addresses", "has no address");
     await limitWait(this.#env, policy, options, (signal) =>
       withAnySignal([signal, this.#driver.signal], (either) => this.#dialAll(targets, { signal }, either)),

@@ -58,7 +58,10 @@ import { type AdmissionRule, type BootstrapOption, describePeer } from "./option
 import { DialBackServer, Reachability } from "./reachability/index.ts";
 import { announceMsOf, antiEntropyMsOf, type DiscoverySettings } from "./settings.ts";
 
-/** How often this host's addresses are read. They change with the network, a new lease, or an interface that comes up late. */
+/**
+ * How often this host's addresses are read. They change with the network, a new lease, or an interface that comes up
+ * late.
+ */
 const OWN_ADDRESSES_MS = 5_000;
 
 export interface DiscoveryDriverInit {
@@ -83,7 +86,9 @@ export interface DiscoveryDriverInit {
   readonly onFailure: (cause: unknown) => void;
 }
 
-/** Runs discovery: connects the catalog, gossip and dialling to each other and to the endpoint, and owns their timers. */
+/**
+ * Runs discovery: connects the catalog, gossip and dialling to each other and to the endpoint, and owns their timers.
+ */
 export class DiscoveryDriver implements LinkTableOwner {
   readonly catalog: Catalog;
   /** Holds the admitted peers of the catalog. */
@@ -198,7 +203,11 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#scope.everyAligned(settings.sweepMs, () => this.#runMaintenance());
   }
 
-  /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
+  /**
+   * Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick.
+   *
+   * @throws `too-large`
+   */
   changeLocal(change: Partial<LocalContent>): void {
     const { local, onSelfChange } = this.#init;
     const before = local.entry;
@@ -229,7 +238,8 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /**
-   * Dials a discovery link. Resolves once both sides have admitted each other. The caller must pass the link to `adopt` in that tick.
+   * Dials a discovery link. Resolves once both sides have admitted each other. The caller must pass the link to `adopt`
+   * in that tick.
    *
    * @param isWanted - called when the dial gets a slot in `DialGate`. If it returns false, the dial is abandoned.
    */
@@ -248,7 +258,11 @@ export class DiscoveryDriver implements LinkTableOwner {
     return link;
   }
 
-  /** Waits for the entry of a peer that has just connected. @throws DialError if it does not arrive, or is rejected */
+  /**
+   * Waits for the entry of a peer that has just connected.
+   *
+   * @throws DialError if it does not arrive, or is rejected
+   */
   async whenKnown(id: PeerId, signal: AbortSignal): Promise<void> {
     const entry = await tryWithin(this.#init.env, { timeoutMs: LIMITS.handshakeTimeoutMs, signal }, (limited) =>
       this.#arrivals.until(() => this.admission.get(id), limited),
@@ -267,7 +281,8 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (isWanted && this.#readHelloAndCheckClock(link)) this.links.adopt(link, start);
     else {
       start({ onFrame: () => {}, onClose: () => {} });
-      // A 0.1.0 peer treats only some codes as a rejection. After any other code, it redials immediately and never stops.
+      // A 0.1.0 peer treats only some codes as a rejection. After any other code, it redials immediately and never
+      // stops.
       void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "link rejected");
     }
     // A dialler at the entrance waits for our entry. It checks it while this node verifies the dialler's.
@@ -275,7 +290,10 @@ export class DiscoveryDriver implements LinkTableOwner {
     release();
   }
 
-  /** Dials a relayed neighbor again. `LinkTable` prefers the direct link. After a failure the relayed one stays, and the endpoint tries again later. */
+  /**
+   * Dials a relayed neighbor again. `LinkTable` prefers the direct link. After a failure the relayed one stays, and the
+   * endpoint tries again later.
+   */
   #upgradeToDirectLink(id: PeerId): void {
     const isRelayed = (): boolean => this.links.get(id)?.link.relay !== undefined;
     const addresses = this.admission.get(id)?.addresses;
@@ -298,7 +316,9 @@ export class DiscoveryDriver implements LinkTableOwner {
     );
   }
 
-  /** Announces our departure and closes all links. Resolves within a second, even if peers do not answer. Idempotent. */
+  /**
+   * Announces our departure and closes all links. Resolves within a second, even if peers do not answer. Idempotent.
+   */
   close(): Promise<void> {
     this.#isClosed = true;
     this.#closing ??= this.#close();
@@ -458,8 +478,9 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /**
-   * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough links, a
-   * random older one is closed. The new link stays, because it may be the only one between two parts of the network.
+   * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough
+   * links, a random older one is closed. The new link stays, because it may be the only one between two parts of the
+   * network.
    */
   #adoptBootstrapLink(link: Link, isCheck: boolean): void {
     this.adopt(link);
@@ -498,7 +519,8 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   #makeDialer(): Dialer {
     const { env, logger, settings, identity } = this.#init;
-    // After sleeping, a node finds that all peers' tickets have expired. It still dials them, so that they present their new ones.
+    // After sleeping, a node finds that all peers' tickets have expired. It still dials them, so that they present
+    // their new ones.
     const isWorthDial = (id: PeerId): boolean =>
       this.admission.get(id) !== undefined || (this.links.size === 0 && this.admission.hasLapsed(id));
     const entries = (): readonly PeerEntry[] =>

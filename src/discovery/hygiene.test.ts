@@ -165,7 +165,8 @@ story("two nodes with one key: both report it, and in the end one of them has it
   const ada = await bench.open(1);
   const shared = { bootstrap: ["n1:1"], settings: { expireAfterMs: 60_000, announceMs: 10_000 } };
   const one = await bench.open(2, { ...shared, tags: ["one"] });
-  // Two nodes that start in the same millisecond may outbid each other by turns, and then one of them never hears of the other.
+  // Two nodes that start in the same millisecond may outbid each other by turns, and then one of them never hears of
+  // the other.
   await bench.sleep(1);
   const two = await bench.open(3, { ...shared, identity: identityOf(2), tags: ["two"] });
   const seen = record(bench, ada, one);
@@ -178,7 +179,8 @@ story("two nodes with one key: both report it, and in the end one of them has it
     assert.ok(node.counters.identityConflicts > 0);
     assert.notEqual((node.inspect() as Inspected).keyConflict, null);
   }
-  // Each node makes six bids, waits 62 s between them in total, and may hear of the other's only with the next announcement.
+  // Each node makes six bids, waits 62 s between them in total, and may hear of the other's only with the next
+  // announcement.
   await bench.sleep(2 * (62_000 + 6 * shared.settings.announceMs) - 30_000);
   const bids = seen.length;
   assert.ok(bids < 60, `${bids} changes`);

@@ -1,9 +1,10 @@
 /**
  * Discovery: lets each node of a network find all the others.
  *
- * Every peer signs an entry about itself: its addresses, tags, attributes and groups. Entries spread over persistent links between
- * neighbours. A node pushes each new entry to all its neighbours immediately. Neighbours compare digests of their catalogs at each new
- * link, and every few seconds, and so find what a push missed. All nodes therefore converge on the same catalog, and lookups are local.
+ * Every peer signs an entry about itself: its addresses, tags, attributes and groups. Entries spread over persistent
+ * links between neighbours. A node pushes each new entry to all its neighbours immediately. Neighbours compare digests
+ * of their catalogs at each new link, and every few seconds, and so find what a push missed. All nodes therefore
+ * converge on the same catalog, and lookups are local.
  *
  * Folders, each of which imports only those above it:
  *
@@ -15,8 +16,8 @@
  * - `reachability/`: whether others reach this node at its addresses.
  * - `round-trips/`: how long a round trip to a peer takes.
  *
- * `driver.ts` connects these parts and runs their timers. `peer-directory.ts` exposes the catalog to the layers above, `discovery.ts`
- * exposes it to users. `create-discovery.ts` creates all of them.
+ * `driver.ts` connects these parts and runs their timers. `peer-directory.ts` exposes the catalog to the layers above,
+ * `discovery.ts` exposes it to users. `create-discovery.ts` creates all of them.
  */
 
 export {

@@ -27,7 +27,10 @@ export interface PeerDirectory {
   peer(id: PeerId): Peer | undefined;
   /** All other peers, by id, including those that are too far. */
   peers(): readonly Peer[];
-  /** Whether the `maxRttMs` of the whole node excludes the peer. `onChange` reports each change of that. Groups must ignore it. */
+  /**
+   * Whether the `maxRttMs` of the whole node excludes the peer. `onChange` reports each change of that. Groups must
+   * ignore it.
+   */
   isTooFar(id: PeerId): boolean;
   /** The other peers that advertise this group, by id. */
   inGroup(group: UniqueId): readonly PeerEntry[];
@@ -35,13 +38,22 @@ export interface PeerDirectory {
   withUnjoinedStore(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
   producing(stream: UniqueId): readonly PeerEntry[];
-  /** The number of consumers of this stream that each peer advertises, including this node. Peers that are too far are left out. */
+  /**
+   * The number of consumers of this stream that each peer advertises, including this node. Peers that are too far are
+   * left out.
+   */
   consuming(stream: UniqueId): ReadonlyMap<PeerId, number>;
   /** The other peers that announce this service, by id. */
   serving(service: UniqueId): readonly PeerEntry[];
-  /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The returned function unsubscribes. */
+  /**
+   * Calls the listener after each change of another peer's entry or round trip, in the same tick. The returned function
+   * unsubscribes.
+   */
   onChange(listener: (change: DirectoryChange) => void): () => void;
-  /** Calls the listener after each change of the content of this node's entry, in the same tick. The returned function unsubscribes. */
+  /**
+   * Calls the listener after each change of the content of this node's entry, in the same tick. The returned function
+   * unsubscribes.
+   */
   onSelfChange(listener: () => void): () => void;
   /**
    * Adds a group to this node's entry, which goes to all neighbours at the end of the tick.
@@ -51,7 +63,10 @@ export interface PeerDirectory {
   withdrawGroup(group: UniqueId): void;
   /** Replaces `passiveGroups` in this node's entry, if it has space for them. */
   advertisePassiveGroups(groups: readonly UniqueId[]): void;
-  /** Replaces `unjoinedStores` in this node's entry with the last `LIMITS.entryUnjoinedStoresMax` of these, if it has space for them. */
+  /**
+   * Replaces `unjoinedStores` in this node's entry with the last `LIMITS.entryUnjoinedStoresMax` of these, if it has
+   * space for them.
+   */
   advertiseUnjoinedStores(groups: readonly UniqueId[]): void;
   /**
    * Adds a stream to this node's entry, which goes to all neighbours at the end of the tick.
@@ -59,12 +74,19 @@ export interface PeerDirectory {
    */
   advertiseStream(stream: UniqueId): void;
   withdrawStream(stream: UniqueId): void;
-  /** Replaces the consumers in this node's entry. It lists the first `LIMITS.entryStreamsMax` streams, or none if the entry has no space for them. */
+  /**
+   * Replaces the consumers in this node's entry. It lists the first `LIMITS.entryStreamsMax` streams, or none if the
+   * entry has no space for them.
+   */
   advertiseConsumers(consumers: readonly ConsumerCount[]): void;
   /** As `advertiseStream`, with `LIMITS.entryServicesMax`. */
   advertiseService(service: UniqueId): void;
   withdrawService(service: UniqueId): void;
-  /** Replaces the relays in this node's entry. @throws `too-large` if the whole entry is too large */
+  /**
+   * Replaces the relays in this node's entry.
+   *
+   * @throws `too-large` if the whole entry is too large
+   */
   advertiseRelays(relays: readonly PeerId[]): void;
   /** Whether this node is a relay, or has ever seen one, or a peer that uses one. Peers may then be behind NAT. */
   readonly hasRelays: boolean;
@@ -85,26 +107,41 @@ export interface PeerDirectory {
    * @param wants - called at each change of an entry; must not throw
    */
   measure(wants: (entry: PeerEntry) => boolean): () => void;
-  /** Checks peers against a rule for as long as the watch is open: again when their entries change, when their tickets expire, and at `network.update`. */
+  /**
+   * Checks peers against a rule for as long as the watch is open: again when their entries change, when their tickets
+   * expire, and at `network.update`.
+   */
   watch(options: RuleWatchOptions): RuleWatch;
-  /** Calls the listener at each `network.update`, after which rules may reach different verdicts on the same peers. The returned function unsubscribes. */
+  /**
+   * Calls the listener at each `network.update`, after which rules may reach different verdicts on the same peers. The
+   * returned function unsubscribes.
+   */
   onReevaluate(listener: () => void): () => void;
   /**
-   * Whether a bootstrap address has answered (or none is configured), no known peer waits for its verdict, and this node has had time to connect to a
-   * relay. Only then may a node form a group by itself.
+   * Whether a bootstrap address has answered (or none is configured), no known peer waits for its verdict, and this
+   * node has had time to connect to a relay. Only then may a node form a group by itself.
    */
   readonly isBootstrapped: boolean;
-  /** Whether the first attempt to reach a bootstrap address is still in progress, or the entries that its peer knows may still be on their way. */
+  /**
+   * Whether the first attempt to reach a bootstrap address is still in progress, or the entries that its peer knows may
+   * still be on their way.
+   */
   readonly isJoining: boolean;
   /** Whether this node has no peer, no bootstrap address to find one, and a random port, which no other node knows. */
   readonly isStandalone: boolean;
-  /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
+  /**
+   * The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this
+   * node to belong.
+   */
   readonly bootstrapPeers: readonly PeerId[];
   /** The number of bootstrap addresses, including those that host names resolve to. */
   readonly bootstrapAddressCount: number;
   /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry;
-  /** Whether the peer has announced that it leaves the network. False for a peer that was dropped for being unresponsive. */
+  /**
+   * Whether the peer has announced that it leaves the network. False for a peer that was dropped for being
+   * unresponsive.
+   */
   hasDeparted(id: PeerId): boolean;
 }
 
@@ -117,7 +154,9 @@ export class Directory implements PeerDirectory {
   readonly #driver: () => DiscoveryDriver;
   readonly #listeners = new Set<(change: DirectoryChange) => void>();
   readonly #selfListeners = new Set<() => void>();
-  /** The peers with a round trip, by entry. A new one is made for each version of the entry, and for each measurement. */
+  /**
+   * The peers with a round trip, by entry. A new one is made for each version of the entry, and for each measurement.
+   */
   readonly #peers = new WeakMap<PeerEntry, Peer>();
   /** When another peer first showed that the network has relays. */
   #relaysSeenUs: number | undefined;

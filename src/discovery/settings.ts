@@ -2,7 +2,10 @@ import { assert } from "../env/index.ts";
 
 /** Intervals and limits of discovery. Nodes with different settings work together. */
 export interface DiscoverySettings {
-  /** The number of links that a node dials proactively. In a network that is no larger, all nodes are linked to all others. */
+  /**
+   * The number of links that a node dials proactively. In a network that is no larger, all nodes are linked to all
+   * others.
+   */
   readonly neighboursMax: number;
   /** With more links than this, including those that others dialled, a node asks some neighbours to leave. */
   readonly linksMax: number;
@@ -10,9 +13,15 @@ export interface DiscoverySettings {
   readonly expireAfterMs: number;
   /** A peer whose link was lost has left if all dials fail for this long. */
   readonly unreachableAfterMs: number;
-  /** A node announces that it is alive at this interval, give or take half. `announceMsOf` makes it longer in a large network. */
+  /**
+   * A node announces that it is alive at this interval, give or take half. `announceMsOf` makes it longer in a large
+   * network.
+   */
   readonly announceMs: number;
-  /** A node compares catalogs with a random neighbour at this interval, give or take half. `antiEntropyMsOf` makes it longer in a large network. */
+  /**
+   * A node compares catalogs with a random neighbour at this interval, give or take half. `antiEntropyMsOf` makes it
+   * longer in a large network.
+   */
   readonly antiEntropyMs: number;
   /** A node looks for expired peers and missing links at this interval. */
   readonly sweepMs: number;

@@ -1,8 +1,8 @@
 import { MosaikError } from "./errors.ts";
 
 /**
- * The error of a call that had already written some of its items. Repeating the call would write those twice, so the error must not say `not-applied`.
- * The application's own errors and abort reasons stay as they are.
+ * The error of a call that had already written some of its items. Repeating the call would write those twice, so the
+ * error must not say `not-applied`. The application's own errors and abort reasons stay as they are.
  */
 export function afterItems(applied: number, cause: unknown, signal: AbortSignal | undefined): unknown {
   if (applied === 0 || !MosaikError.is(cause) || cause === signal?.reason) return cause;

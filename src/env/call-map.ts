@@ -1,9 +1,9 @@
 /**
  * A `Map` for many short-lived entries. Do not add entries while you iterate over it.
  *
- * V8 links each discarded table of a `Map` to the next one. Once one of them is in the old generation, it keeps all later
- * tables and their entries alive until a full collection, which nearly doubles the CPU time of a call. An occasional
- * copy breaks that chain.
+ * V8 links each discarded table of a `Map` to the next one. Once one of them is in the old generation, it keeps all
+ * later tables and their entries alive until a full collection, which nearly doubles the CPU time of a call. An
+ * occasional copy breaks that chain.
  */
 export class CallMap<Key, Value> {
   #map = new Map<Key, Value>();

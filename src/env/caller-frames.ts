@@ -10,7 +10,8 @@ const ATTRIBUTED = /* @__PURE__ */ shareAcrossCopies("attributed-sql-errors", ne
 /**
  * Adds the caller's frames to the stack of an error that a timer or a message created. Calls that succeed cost nothing.
  *
- * Call it within the public method, or in a handler of the promise that it returned. There, V8 lists the async functions that await that promise.
+ * Call it within the public method, or in a handler of the promise that it returned. There, V8 lists the async
+ * functions that await that promise.
  *
  * @param signal - its reason belongs to the application, so it is left alone
  */

@@ -13,8 +13,8 @@ export function closeTimeoutOf(timeoutMs: number | undefined): number | undefine
 }
 
 /**
- * Implements `close` and `closed` for a public handle. It is a field of the handle and not its base class, so that applications
- * see none of its methods.
+ * Implements `close` and `closed` for a public handle. It is a field of the handle and not its base class, so that
+ * applications see none of its methods.
  */
 export class Closer {
   readonly closed: Handle["closed"];
@@ -38,7 +38,10 @@ export class Closer {
     return this.#closing !== undefined;
   }
 
-  /** Aborts with the `signal` or `timeoutMs` of any `close` call, until the shutdown is over. The shutdown must then abort the work that it waits for. */
+  /**
+   * Aborts with the `signal` or `timeoutMs` of any `close` call, until the shutdown is over. The shutdown must then
+   * abort the work that it waits for.
+   */
   get signal(): AbortSignal {
     return this.#giveUp.signal;
   }
@@ -48,13 +51,18 @@ export class Closer {
     return this.wait(options, this.start(shutDown));
   }
 
-  /** Runs `shutDown` on the first call, and then resolves `closed` with `cause`. Later calls return the same promise. */
+  /**
+   * Runs `shutDown` on the first call, and then resolves `closed` with `cause`. Later calls return the same promise.
+   */
   start(shutDown: () => Promise<void>, cause?: MosaikError): Promise<void> {
     this.#closing ??= shutDown().then(() => this.#resolve(cause));
     return this.#closing;
   }
 
-  /** Returns the result of a `close` call. Its signal ends the wait and aborts `signal`, whereas its `timeoutMs` only aborts `signal`. */
+  /**
+   * Returns the result of a `close` call. Its signal ends the wait and aborts `signal`, whereas its `timeoutMs` only
+   * aborts `signal`.
+   */
   wait(options: Deadline | undefined, closing: Promise<void>): Promise<void> {
     if (isSignal(options?.signal)) {
       const stopListening = onceAborted(options.signal, (reason) => this.#giveUp.abort(reason));
@@ -68,7 +76,10 @@ export class Closer {
     this.#resolve(cause);
   }
 
-  /** Calls `callback` if a resource that the handle depends on closes first. That resource does not keep a closed handle in memory. */
+  /**
+   * Calls `callback` if a resource that the handle depends on closes first. That resource does not keep a closed handle
+   * in memory.
+   */
   follow<Cause>(closed: Promise<Cause>, callback: (cause: Cause) => void): void {
     void this.closed.then(whenSettled(closed, callback));
   }

@@ -43,8 +43,8 @@ export interface Env {
   /** The simulated world that the node belongs to, the same object for all its nodes. Undefined in a real process. */
   readonly world?: object;
   /**
-   * Calls `callback` once, in a separate event-loop tick, after at least `delayMs`, which may be months. `Infinity` never
-   * fires, and 0 fires after pending I/O.
+   * Calls `callback` once, in a separate event-loop tick, after at least `delayMs`, which may be months. `Infinity`
+   * never fires, and 0 fires after pending I/O.
    */
   after(delayMs: number, callback: () => void): Timer;
   /**
@@ -52,6 +52,9 @@ export interface Env {
    * until it is done.
    */
   compute<T>(job: () => Promise<T>): Promise<T>;
-  /** True if the process has too little memory left for optional copies of its data. Undefined in the simulator, where memory is never short. */
+  /**
+   * True if the process has too little memory left for optional copies of its data. Undefined in the simulator, where
+   * memory is never short.
+   */
   readonly isMemoryShort?: () => boolean;
 }

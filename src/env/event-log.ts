@@ -3,7 +3,10 @@ import { LIMITS } from "./limits.ts";
 
 /** Something that happened to a node, as names, ids and numbers. */
 export type NodeEvent =
-  /** A problem started or was resolved. `code` is a `ProblemCode`, and `key` is the problem's key, such as the id of a lost voter. */
+  /**
+   * A problem started or was resolved. `code` is a `ProblemCode`, and `key` is the problem's key, such as the id of a
+   * lost voter.
+   */
   | {
       readonly type: "began" | "over";
       readonly code: string;

@@ -8,7 +8,8 @@ export interface ListNode<T> {
 /**
  * Items in order of insertion, for calls in flight.
  *
- * A `Set` would keep its deleted items alive until a full collection (see `CallMap`), which costs a third of a small write.
+ * A `Set` would keep its deleted items alive until a full collection (see `CallMap`), which costs a third of a small
+ * write.
  */
 export class LinkedList<T> {
   #first: ListNode<T> | undefined;

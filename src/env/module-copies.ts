@@ -1,6 +1,7 @@
 /**
- * Lets the copies of mosaik in one process work together. Next.js evaluates a module once for each bundle and after each hot reload, so a node, a
- * definition and a gateway may each come from a different copy. Only copies of the same release share internals, because their shape can change.
+ * Lets the copies of mosaik in one process work together. Next.js evaluates a module once for each bundle and after
+ * each hot reload, so a node, a definition and a gateway may each come from a different copy. Only copies of the same
+ * release share internals, because their shape can change.
  */
 import { VERSION } from "./version.ts";
 
@@ -15,7 +16,10 @@ export function shareAcrossCopies<T extends object>(name: string, value: T): T {
   return Reflect.get(globalThis, key) as T;
 }
 
-/** Makes `instanceof` accept instances of the same class from another copy. The name is explicit because bundlers rename classes. */
+/**
+ * Makes `instanceof` accept instances of the same class from another copy. The name is explicit because bundlers rename
+ * classes.
+ */
 export function recognizeAcrossCopies(name: string, Class: { readonly prototype: object }): void {
   const brand = symbolOf(name);
   Object.defineProperty(Class.prototype, brand, { value: true });

@@ -22,7 +22,10 @@ export type KeyedProblem = Problem & {
   readonly isSecret: boolean;
 };
 
-/** Lets the CLI recognize a problem without parsing its message, and give its own advice. Not part of the public `Problem`, and never sent. */
+/**
+ * Lets the CLI recognize a problem without parsing its message, and give its own advice. Not part of the public
+ * `Problem`, and never sent.
+ */
 export interface Diagnosis {
   readonly code: "not-admitted" | "no-node" | "different-network";
   /** The message without the advice that applies only to applications. */
@@ -210,14 +213,18 @@ export class Problems implements ProblemReporter {
     this.#logger.warn({ ...headOf(problem), ...problem.fields }, problem.message);
   }
 
-  /** Peers drop their connections to a frozen process. When it resumes, it must not blame them before it could reconnect. */
+  /**
+   * Peers drop their connections to a frozen process. When it resumes, it must not blame them before it could
+   * reconnect.
+   */
   #isReconnecting({ code, sinceUs }: OpenProblem, nowUs: number): boolean {
     if ((code !== "no-quorum" && code !== "voter-lost") || nowUs - sinceUs >= RECONNECT_US) return false;
     return nowUs - this.#tickedUs > FROZEN_US || sinceUs - this.#resumedUs < RECONNECT_US;
   }
 
   #recordEvent(type: "began" | "over", { code, key, group }: Pick<OpenProblem, "code" | "key" | "group">): void {
-    // Every start and election causes `waiting`, and unauthenticated peers can cause `refused` at will. Both would evict other events.
+    // Every start and election causes `waiting`, and unauthenticated peers can cause `refused` at will. Both would
+    // evict other events.
     if (code !== "waiting" && code !== "refused") this.#events?.add({ type, code, key, group });
   }
 

@@ -1,16 +1,20 @@
 /**
- * The plan of `network.close()`: its steps, their order and their time limits. `src/network/close-node.ts` has what each step calls, and
- * docs/operating/shutdown.md describes them for users.
+ * The plan of `network.close()`: its steps, their order and their time limits. `src/network/close-node.ts` has what
+ * each step calls, and docs/operating/shutdown.md describes them for users.
  */
 import type { Env, Timer } from "./env.ts";
 import { endsBefore } from "./waits/timeout.ts";
 
 /**
- * `limitMs` is the time of a step. The other values are the waits inside it. They also apply when a single handle closes, but they never extend a step
- * of a closing node. A link that closes waits for its peer for `LIMITS.closeTimeoutMs`, in any step.
+ * `limitMs` is the time of a step. The other values are the waits inside it. They also apply when a single handle
+ * closes, but they never extend a step of a closing node. A link that closes waits for its peer for
+ * `LIMITS.closeTimeoutMs`, in any step.
  */
 export const SHUTDOWN = {
-  /** The node takes no more work. Running jobs and calls finish, and then the calls of databases, because the handlers may need those. */
+  /**
+   * The node takes no more work. Running jobs and calls finish, and then the calls of databases, because the handlers
+   * may need those.
+   */
   drain: {
     limitMs: 5_000,
     /** Meanwhile, a worker process that is the last voter of an in-memory group waits for its successor. */
@@ -22,7 +26,9 @@ export const SHUTDOWN = {
     /** A worker waits for its group, which may have lost its quorum. */
     reportMs: 1_000,
   },
-  /** Replies, streams and topics are flushed. Meanwhile each group gives up its locks, then its vote, then its store. */
+  /**
+   * Replies, streams and topics are flushed. Meanwhile each group gives up its locks, then its vote, then its store.
+   */
   release: {
     limitMs: 9_500,
     /** A server waits for a client that has stopped reading its replies. */
@@ -40,7 +46,10 @@ export const SHUTDOWN = {
      * the other closing nodes.
      */
     votesMs: 5_000,
-    /** On slow hosts or links, it stays longer while the voters keep changing at least this often, because it might take the quorum with it. */
+    /**
+     * On slow hosts or links, it stays longer while the voters keep changing at least this often, because it might take
+     * the quorum with it.
+     */
     votesStillMoving: { everyMs: 2_500, atMostMs: 9_000 },
     /** A voter that the quorum needs stays while other nodes drain and hand back their work. */
     get othersWorkMs(): number {
@@ -60,7 +69,9 @@ export const SHUTDOWN = {
     /** Within the first of these waits, a database finishes its writes and moves its journal into its file. */
     fileMs: 3_000,
   },
-  /** The node announces its departure, and closes its connections. Those that are still open at the end are destroyed. */
+  /**
+   * The node announces its departure, and closes its connections. Those that are still open at the end are destroyed.
+   */
   disconnect: {
     limitMs: 300,
     /** Discovery waits for its peers and for the searches in the DHT and on the local network. */
@@ -75,16 +86,26 @@ export const SHUTDOWN = {
 
 export type ShutdownStep = keyof typeof SHUTDOWN;
 
-/** The order. A step also gets the time that the earlier steps of its phase have left, so a node without work closes in the time of `leave`. */
+/**
+ * The order. A step also gets the time that the earlier steps of its phase have left, so a node without work closes in
+ * the time of `leave`.
+ */
 export const SHUTDOWN_PHASES = {
   work: ["drain", "handBack"],
   leave: ["release", "disconnect", "unlock"],
 } as const;
 
-/** Starts each step, with a signal that aborts when its time is up. @returns undefined if there is nothing to wait for */
+/**
+ * Starts each step, with a signal that aborts when its time is up.
+ *
+ * @returns undefined if there is nothing to wait for
+ */
 export type ShutdownActions = Record<ShutdownStep, (timeUp: AbortSignal) => Promise<unknown> | undefined>;
 
-/** The clock of one node's shutdown. It exists before `close` is called, so that it also ends the waits of handles that were closing already. */
+/**
+ * The clock of one node's shutdown. It exists before `close` is called, so that it also ends the waits of handles that
+ * were closing already.
+ */
 export class ShutdownDeadline {
   readonly #timers: Pick<Env, "after">;
   readonly #controllers: Partial<Record<ShutdownStep, AbortController>> = {};

@@ -34,7 +34,10 @@ import { type SqlRoute, SqlRoutes, sqlFailureText } from "./sql-routes.ts";
 import { bearerTokenOf } from "./tokens/index.ts";
 import { WatchStream } from "./watch-stream.ts";
 
-/** A request 1 applies within the sum of these times, which is less than the two minutes for which the group remembers its session. */
+/**
+ * A request 1 applies within the sum of these times, which is less than the two minutes for which the group remembers
+ * its session.
+ */
 const SENT_AT_MS = { behindMax: 70_000, aheadMax: 10_000 } as const;
 const DELIVERY_MS_MAX = 30_000;
 const LOG_EVERY_MS = 10_000;
@@ -50,7 +53,10 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   "too-large": 413,
 };
 
-/** Takes each request from its token to its reply. It keeps nothing between requests, so a client may use any gateway for the next one. */
+/**
+ * Takes each request from its token to its reply. It keeps nothing between requests, so a client may use any gateway
+ * for the next one.
+ */
 export class GatewayCore {
   readonly env: Env;
   readonly sqlRoutes: SqlRoutes;

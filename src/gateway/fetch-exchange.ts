@@ -4,7 +4,10 @@ import { followServer } from "./server-shutdown.ts";
 
 /** What a response buffers before its writer has to wait, like a socket. */
 const BUFFER_BYTES = 64 * 1024;
-/** A call may wait longer than Bun's default idle timeout. Afterwards the default returns, or a stalled reader would delay `server.stop()`. */
+/**
+ * A call may wait longer than Bun's default idle timeout. Afterwards the default returns, or a stalled reader would
+ * delay `server.stop()`.
+ */
 const BUN_IDLE_SECONDS = { max: 255, default: 10 } as const;
 
 /** Connects the gateway to a `Request` and a `Response`. */
@@ -42,7 +45,8 @@ export class FetchExchange implements Exchange {
     if (this.#request.bodyUsed)
       throw wrongCall("request", "the application has already read the body: mount the gateway before that middleware");
     const reader = this.#request.body?.getReader();
-    // The rest of a rejected body is left to the server, because cancelling it would reset the connection before the client has read why.
+    // The rest of a rejected body is left to the server, because cancelling it would reset the connection before the
+    // client has read why.
     const readAll = async (): Promise<void> => {
       while (!this.#isEnded) {
         const next = await reader?.read();

@@ -8,8 +8,8 @@ import { failureText } from "./reply.ts";
 import { READ_ONLY_HEADER, type SqlRoute } from "./sql-routes.ts";
 
 /**
- * Answers `POST` at any path, and passes other requests to `next`. `close` ends waits and watches, so that clients move on. Closing a Node server
- * ends those of that server within a second.
+ * Answers `POST` at any path, and passes other requests to `next`. `close` ends waits and watches, so that clients move
+ * on. Closing a Node server ends those of that server within a second.
  *
  * In an application, give it a path:
  *
@@ -21,8 +21,8 @@ export interface Gateway extends HttpHandler, Handle {
   /**
    * The same gateway for Hono, Next.js and Bun. Other methods than `POST` get status 405.
    *
-   * @param context - the server's second argument, which is `c.env` in Hono. With it, the gateway notices that `@hono/node-server` closes, and
-   * lifts Bun's idle timeout for this request
+   * @param context - the server's second argument, which is `c.env` in Hono. With it, the gateway notices that
+   * `@hono/node-server` closes, and lifts Bun's idle timeout for this request
    */
   readonly fetch: (request: Request, context?: unknown) => Promise<Response>;
 }

@@ -3,7 +3,10 @@ import type { SqlRoute } from "./sql-routes.ts";
 
 /** A chunk of a body costs this much besides its bytes. */
 const CHUNK_BYTES = 256;
-/** A quarter of the gateway's memory is divided among its requests, so that large ones cannot keep out the renewal of a lease. */
+/**
+ * A quarter of the gateway's memory is divided among its requests, so that large ones cannot keep out the renewal of a
+ * lease.
+ */
 const OWN_BYTES = LIMITS.remoteBufferedBytesMax / 4 / LIMITS.remoteRequestsMax;
 const SERVER_CHECK_MS = 1_000;
 
@@ -59,7 +62,9 @@ export interface Exchange {
   onClose(callback: () => void): void;
 }
 
-/** The resources of one request: its share of the gateway's memory, its time limit, and the signal that ends its waits. */
+/**
+ * The resources of one request: its share of the gateway's memory, its time limit, and the signal that ends its waits.
+ */
 export class OpenRequest {
   readonly exchange: Exchange;
   readonly budget: RequestBudget;
@@ -137,7 +142,10 @@ export class OpenRequest {
     }
   }
 
-  /** Closes the connection unless the client has done its part in time, which is to send the request or to read the reply. */
+  /**
+   * Closes the connection unless the client has done its part in time, which is to send the request or to read the
+   * reply.
+   */
   startTimeLimit(): void {
     this.#timer?.cancel();
     this.#timer = this.#env.after(LIMITS.remoteArrivalMs, () => this.exchange.destroy());
@@ -147,7 +155,10 @@ export class OpenRequest {
     this.#timer?.cancel();
   }
 
-  /** @param share - how much of the gateway's memory may be in use afterwards. @returns false if it has no room */
+  /**
+   * @param share - how much of the gateway's memory may be in use afterwards.
+   * @returns false if it has no room
+   */
   tryHold(bytes: number, share = 3 / 4): boolean {
     if (this.#bytes + bytes > OWN_BYTES && this.budget.bytes + bytes > share * this.budget.bytesMax) return false;
     this.hold(bytes);

@@ -3,7 +3,10 @@ import { badOption, checkFields, kindOf, type OneOrMore, type Options, wrongCall
 import type { AnyMachine, Group } from "../groups/index.ts";
 import { tokenCheck, withoutQuotes } from "./tokens/index.ts";
 
-/** What a caller may do. `true` means all collections and state machines that the gateway exposes, and `write` includes `read`. */
+/**
+ * What a caller may do. `true` means all collections and state machines that the gateway exposes, and `write` includes
+ * `read`.
+ */
 export type Grant = Readonly<{
   /** Names the caller, and must be the same on all gateways. Callers with different ids never share a session. */
   id: string;
@@ -26,7 +29,10 @@ export type GatewayOptions = (ExposedCollections | (Options<ExposedCollections> 
   Options<{
     /** Groups with custom state machines, which clients name by the group's name. It needs a `group`. */
     machines: readonly Group<AnyMachine>[];
-    /** The results of `libsqlOf`. Each is served with libsql's protocol, below a path that ends with its name and a slash. */
+    /**
+     * The results of `libsqlOf`. Each is served with libsql's protocol, below a path that ends with its name and a
+     * slash.
+     */
     databases: Readonly<Record<string, { readonly url: string }>>;
     /** Like `token`, with full access to all `databases`, and to nothing else. */
     sqlToken: OneOrMore<string>;
@@ -35,14 +41,17 @@ export type GatewayOptions = (ExposedCollections | (Options<ExposedCollections> 
   }> &
   (
     | Readonly<{
-        /** A bearer token with full access except to `databases`, of at least 16 characters. Quotes around it do not count. Pass several to rotate it. */
+        /**
+         * A bearer token with full access except to `databases`, of at least 16 characters. Quotes around it do not
+         * count. Pass several to rotate it.
+         */
         token: OneOrMore<string>;
         authorize?: undefined;
       }>
     | Readonly<{
         /**
-         * Called for each request, and every 30 seconds during a watch. `undefined` denies it, and an error gives status 503. If it denies a token
-         * in quotes, it is called again without them.
+         * Called for each request, and every 30 seconds during a watch. `undefined` denies it, and an error gives
+         * status 503. If it denies a token in quotes, it is called again without them.
          */
         authorize: (token: string) => Grant | undefined | Promise<Grant | undefined>;
         token?: undefined;
@@ -53,12 +62,19 @@ export type GatewayOptions = (ExposedCollections | (Options<ExposedCollections> 
 
 export type Authorize = NonNullable<GatewayOptions["authorize"]>;
 
-/** All tokens share this id, so a request that is resent with the next token is still applied once. No other grant can have it. */
+/**
+ * All tokens share this id, so a request that is resent with the next token is still applied once. No other grant can
+ * have it.
+ */
 const FULL_ACCESS: Grant = { id: "", write: true };
 
 const FIELDS = ["group", "collections", "machines", "databases", "token", "sqlToken", "sqlReadToken", "authorize"];
 
-/** Validates the options. @returns the function that turns a token into a grant */
+/**
+ * Validates the options.
+ *
+ * @returns the function that turns a token into a grant
+ */
 export function authorizerOf(options: GatewayOptions): Authorize {
   checkFields(options, "options", FIELDS);
   const {
@@ -107,7 +123,9 @@ function tokenAuthorizerOf({ token, sqlToken, sqlReadToken }: GatewayOptions, na
   };
 }
 
-/** A string in place of a list would grant each of its substrings, and a missing id would let callers share sessions. */
+/**
+ * A string in place of a list would grant each of its substrings, and a missing id would let callers share sessions.
+ */
 function checkGrant(grant: Grant | undefined): Grant | undefined {
   if (!grant) return undefined;
   const { id } = grant;

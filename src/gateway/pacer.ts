@@ -1,6 +1,9 @@
 import { type Env, LinkedList, Slices } from "../env/index.ts";
 
-/** Shares one time slice per event-loop tick among all requests, so that no number of scans or watchers can starve the member or its host. */
+/**
+ * Shares one time slice per event-loop tick among all requests, so that no number of scans or watchers can starve the
+ * member or its host.
+ */
 export class Pacer {
   readonly #env: Env;
   readonly #slices: Slices;
@@ -12,7 +15,11 @@ export class Pacer {
     this.#slices = new Slices(env.clock, { us: 10_000, share: 1, steps: 4_096 });
   }
 
-  /** Call it before each small piece of work. @returns a promise if that has to wait for a later slice */
+  /**
+   * Call it before each small piece of work.
+   *
+   * @returns a promise if that has to wait for a later slice
+   */
   pause(): Promise<void> | undefined {
     if (this.#slice === "none") this.#startSlice();
     return this.#hasTimeLeft() ? undefined : new Promise((resolve) => this.#waiting.push(resolve));

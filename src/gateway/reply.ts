@@ -24,7 +24,10 @@ export class ReplyBuilder {
     this.#answers = new Array(calls.length).fill(undefined);
   }
 
-  /** Sets an answer of a call that may have had an effect. Only a numbered request can ask for it again, so no other is ever left out. */
+  /**
+   * Sets an answer of a call that may have had an effect. Only a numbered request can ask for it again, so no other is
+   * ever left out.
+   */
   set(index: number, answer: RemoteAnswer): void {
     let text = answerText(answer);
     if (!this.#open.tryHold(text.length)) {
@@ -51,7 +54,11 @@ export class ReplyBuilder {
     if (this.#full !== undefined) throw this.#full;
   }
 
-  /** Encodes a result, or an item of a page. @throws as `checkRoom` */
+  /**
+   * Encodes a result, or an item of a page.
+   *
+   * @throws as `checkRoom`
+   */
   encodeRead(value: unknown): string {
     const text = jsonOf(value);
     const bytes = Buffer.byteLength(text);
@@ -90,7 +97,10 @@ export function jsonOf(value: unknown): string {
   }
 }
 
-/** A custom codec may return class instances. As in `JSON.stringify`, each becomes the result of its `toJSON`, or its fields. */
+/**
+ * A custom codec may return class instances. As in `JSON.stringify`, each becomes the result of its `toJSON`, or its
+ * fields.
+ */
 function withoutClasses(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return Array.from(value, withoutClasses);

@@ -23,13 +23,18 @@ export interface RemoteRequest {
 
 const FIELDS = ["calls", "watch", "session", "seq", "timeoutMs", "consistency", "atLeast", "sentAt", "history"];
 const SESSION_LENGTH_MIN = 16;
-/** `execute` has its number in `session`, because 0.4.0 rejects it with a `seq` or an unknown field, and a proxy may drop a header. */
+/**
+ * `execute` has its number in `session`, because 0.4.0 rejects it with a `seq` or an unknown field, and a proxy may
+ * drop a header.
+ */
 const EXECUTE_SESSION = /^(execute:.+):(\d+)$/;
 /** Tags add levels to the deepest value that can be stored, and so does the request around it. */
 const DEPTH_MAX = 4 * LIMITS.valueDepthMax;
 const CODE = { quote: 0x22, comma: 0x2c, backslash: 0x5c, open: 0x7b, close: 0x7d } as const;
 
-/** Estimates the memory that parsing adds, because `[{},{},…]` takes twenty times its length. It also limits the depth. */
+/**
+ * Estimates the memory that parsing adds, because `[{},{},…]` takes twenty times its length. It also limits the depth.
+ */
 export function parsedBytesOf(raw: Buffer): number {
   const body = raw.toString("latin1");
   let [bytes, depth] = [0, 0];

@@ -1,10 +1,14 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 
-/** Servers that accept their own connections. One that is handed its sockets, as behind a sticky balancer, never listens and yet is not closing. */
+/**
+ * Servers that accept their own connections. One that is handed its sockets, as behind a sticky balancer, never listens
+ * and yet is not closing.
+ */
 const ACCEPTING = new WeakSet<Server>();
 
 /**
- * Keeps a request's connection from delaying `server.close()`, which closes only the connections that are idle when it is called.
+ * Keeps a request's connection from delaying `server.close()`, which closes only the connections that are idle when it
+ * is called.
  *
  * @returns a function that reports whether the server is closing. Node has no event for that
  */

@@ -67,7 +67,11 @@ export class WatchStream {
     };
   }
 
-  /** Never rejects. @param checkGrant - throws if the caller may no longer watch */
+  /**
+   * Never rejects.
+   *
+   * @param checkGrant - throws if the caller may no longer watch
+   */
   async run(checkGrant: () => Promise<unknown>): Promise<void> {
     const { host } = this.#options;
     const signals = [this.#open.interruption, this.#caller.history];
@@ -114,7 +118,12 @@ export class WatchStream {
     }
   }
 
-  /** Undefined once it has caught up. Each watcher decodes its own copy of an event, which no limit counts, so that must not outlive this call. @throws if the codec cannot decode a value */
+  /**
+   * Undefined once it has caught up. Each watcher decodes its own copy of an event, which no limit counts, so that must
+   * not outlive this call.
+   *
+   * @throws if the codec cannot decode a value
+   */
   #nextText(): string | undefined {
     const next = this.#watch.next();
     return typeof next === "object" ? `${escapeLineBreaks(jsonOf(next.event))}\n` : next && "";

@@ -15,8 +15,8 @@ type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "clos
 /**
  * Closes an HTTP or HTTPS server gracefully, and resolves once its last connection has closed.
  *
- * The server stops listening, and answers the requests in flight with `Connection: close`. An idle connection gets half a second for
- * one last request. Event streams and WebSockets stay open until the timeout, so end them yourself.
+ * The server stops listening, and answers the requests in flight with `Connection: close`. An idle connection gets half
+ * a second for one last request. Event streams and WebSockets stay open until the timeout, so end them yourself.
  *
  * @example
  * const server = createServer(handler(network)).listen(9090);
@@ -82,7 +82,10 @@ async function drain(env: Env, server: AnyServer, endUs: number): Promise<void> 
   server.closeAllConnections?.();
 }
 
-/** The kernel resets the connections that still wait to be accepted when a server closes, and Node accepts only one per event-loop tick. */
+/**
+ * The kernel resets the connections that still wait to be accepted when a server closes, and Node accepts only one per
+ * event-loop tick.
+ */
 async function acceptBacklog(env: Env, server: Server, timeoutMs: number): Promise<void> {
   const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;
   let hasAccepted = true;
@@ -99,7 +102,10 @@ async function acceptBacklog(env: Env, server: Server, timeoutMs: number): Promi
   server.off("connection", onConnection);
 }
 
-/** Keeps `close` from destroying the connections that it considers idle, which includes those that are still sending a response that has ended. */
+/**
+ * Keeps `close` from destroying the connections that it considers idle, which includes those that are still sending a
+ * response that has ended.
+ */
 function stopListening(server: AnyServer): Promise<unknown> {
   const { closeIdleConnections } = server;
   Object.assign(server, { closeIdleConnections: () => {} });
@@ -109,9 +115,10 @@ function stopListening(server: AnyServer): Promise<unknown> {
 }
 
 /**
- * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets and TLS handshakes, and the
- * process's handles lack the TLS sockets that carry the responses, so this combines both. Bun has a different list. On a runtime that has
- * none of them, only new requests get `Connection: close`, and the server's own methods close the connections.
+ * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets and TLS
+ * handshakes, and the process's handles lack the TLS sockets that carry the responses, so this combines both. Bun has a
+ * different list. On a runtime that has none of them, only new requests get `Connection: close`, and the server's own
+ * methods close the connections.
  */
 function connectionsOf(server: Server): Connection[] {
   const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];

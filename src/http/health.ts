@@ -49,14 +49,19 @@ export class NetworkHealth {
   get ends(): readonly string[] {
     if (CLOSED.has(this.#network)) return ["the network is closed"];
     const { problems, groups } = this.#network.status();
-    // A member with a halted state machine also reports this problem, but it still votes, and a restart would halt it again.
+    // A member with a halted state machine also reports this problem, but it still votes, and a restart would halt it
+    // again.
     const isOpen = (group: string | undefined): boolean => groups.some(({ name }) => name === group);
     return problems
       .filter(({ code, group }) => code === "ended" && !isOpen(group))
       .map(({ group }) => `group ${group} stopped with an error`);
   }
 
-  /** The reasons why this node is not ready. @param wanted - groups that have to be online now, or in a short election */
+  /**
+   * The reasons why this node is not ready.
+   *
+   * @param wanted - groups that have to be online now, or in a short election
+   */
   obstacles(wanted: readonly string[]): readonly string[] {
     const { closing, groups, problems } = this.#network.status();
     if (closing) return ["the network is closing"];
@@ -84,7 +89,10 @@ export class NetworkHealth {
     return wanted.length > 0 && this.#passedWithout?.some((group) => wanted.includes(group)) === false;
   }
 
-  /** A group that a deploy adds forms only once enough nodes run that deploy, so it must not stall a probe that names other groups. */
+  /**
+   * A group that a deploy adds forms only once enough nodes run that deploy, so it must not stall a probe that names
+   * other groups.
+   */
   #undeployedBesides(wanted: readonly string[]): readonly string[] {
     if (wanted.length === 0) return [];
     return internalsOf(this.#network)
@@ -105,7 +113,10 @@ export class NetworkHealth {
       .map((group) => this.#describe(group));
   }
 
-  /** Records whether the node is ready. Until it is, this also waits for readiness, which may come and go between two requests. */
+  /**
+   * Records whether the node is ready. Until it is, this also waits for readiness, which may come and go between two
+   * requests.
+   */
   #trackReadiness(): void {
     const note = (): void => {
       const { ready, groups } = this.#network.status();

@@ -48,7 +48,10 @@ export const UniqueId = {
   },
 } as const;
 
-/** BLAKE3 of the concatenated parts. There are no length prefixes, so `("ab", "c")` and `("a", "bc")` have the same hash. */
+/**
+ * BLAKE3 of the concatenated parts. There are no length prefixes, so `("ab", "c")` and `("a", "bc")` have the same
+ * hash.
+ */
 export function hashBytes(...parts: readonly (string | Uint8Array)[]): Uint8Array {
   return blake3(concatBytes(...parts.map((part) => (typeof part === "string" ? utf8ToBytes(part) : part))));
 }

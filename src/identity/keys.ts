@@ -51,7 +51,10 @@ export class Identity {
   }
 }
 
-/** Returns whether the peer signed the bytes. Returns false for an id that is not a point on the curve, and never throws. */
+/**
+ * Returns whether the peer signed the bytes. Returns false for an id that is not a point on the curve, and never
+ * throws.
+ */
 export function verifySignature(peer: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
   if (signature.length !== SIGNATURE_BYTES) return false;
   try {

@@ -4,7 +4,10 @@ import { Buffer } from "node:buffer";
 /** A header is a JSON object, so its base64 starts with `eyJ` unless it has white space. */
 const TOKEN = /eyJ[\w-]+\.[\w-]+\.[\w-]*/g;
 
-/** Removes a byte order mark, and the white space and quotes around a text. Also recovers ASCII from UTF-16 that was read as UTF-8. */
+/**
+ * Removes a byte order mark, and the white space and quotes around a text. Also recovers ASCII from UTF-16 that was
+ * read as UTF-8.
+ */
 export function unquotedText(text: string): string {
   const isUtf16 = /^\ufffd{0,2}(?:[^\0]\0[^\0]\0|\0[^\0]\0[^\0])/.test(text);
   // `trim` also removes a byte order mark.
@@ -20,14 +23,19 @@ export function savedText(text: string): string {
   return /-----BEGIN |"kty"|^eyJ[\w-]+\./.test(decoded) ? decoded : plain;
 }
 
-/** Like `savedText`, and also removes a `Bearer` prefix and joins wrapped lines. Several tokens are left as they are. */
+/**
+ * Like `savedText`, and also removes a `Bearer` prefix and joins wrapped lines. Several tokens are left as they are.
+ */
 export function savedToken(text: string): string {
   const plain = savedText(text).replace(/^(authorization:\s*)?bearer\s+/i, "");
   const joined = plain.replaceAll(/\s|\\[nr]/g, "");
   return joined.split(".").length === 3 ? joined : plain;
 }
 
-/** Returns why the result of `savedToken` is not a token, as the predicate of a sentence, or undefined if the cause is unknown. */
+/**
+ * Returns why the result of `savedToken` is not a token, as the predicate of a sentence, or undefined if the cause is
+ * unknown.
+ */
 export function problemWithTokenText(text: string): string | undefined {
   if (text === "") return "is empty";
   if (/^[\w-]+\.[\w-]+\.[\w-]*$/.test(text)) return undefined;

@@ -20,7 +20,10 @@ export function countPemBlocks(text: string, label: string): number {
   return activeLines(text).split(`-----BEGIN ${label}`).length - 1;
 }
 
-/** Returns what is wrong with a text that should be PEM, as the predicate of a sentence about it, or undefined if the cause is unknown. */
+/**
+ * Returns what is wrong with a text that should be PEM, as the predicate of a sentence about it, or undefined if the
+ * cause is unknown.
+ */
 export function problemWithKeyText(text: string): string | undefined {
   if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text)) return "is encrypted; decrypt it with `openssl pkey`";
   if (/BEGIN (OPENSSH|SSH2) |^(ssh|ecdsa)-\S+ AAAA/.test(text))

@@ -15,8 +15,8 @@ export const PROOF_BYTES = 32;
  * therefore has several forms: the text as typed, then the text with each other line ending. Each form has a different
  * proof. 0.1.0 peers know only the form that was typed on their side.
  *
- * Editors and shells also add a byte order mark, white space or quotes. The text without them gives further forms, so such a secret matches
- * both the plain one and, on 0.2.0 peers, the same odd text.
+ * Editors and shells also add a byte order mark, white space or quotes. The text without them gives further forms, so
+ * such a secret matches both the plain one and, on 0.2.0 peers, the same odd text.
  */
 export class Secret {
   readonly #keys: readonly Uint8Array[];
@@ -90,7 +90,8 @@ export function plainSecret(text: string): string {
 
 /** Recovers ASCII text that was saved as UTF-16 and read as UTF-8. Returns other text unchanged. */
 export function decodeUtf16(text: string): string {
-  // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each ASCII character.
+  // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each
+  // ASCII character.
   return /^\ufffd{2}[^\ufffd]*$/.test(text) ? text.slice(2).replaceAll("\0", "") : text;
 }
 
@@ -98,7 +99,10 @@ function isLongEnough(text: string): boolean {
   return [...text].length >= LIMITS.secretCharactersMin;
 }
 
-/** Returns why a secret may be guessable or mistyped, as the predicate of a sentence. 0.2.0 accepts such secrets, so this is only for warnings. */
+/**
+ * Returns why a secret may be guessable or mistyped, as the predicate of a sentence. 0.2.0 accepts such secrets, so
+ * this is only for warnings.
+ */
 export function problemWithSecret(text: string): string | undefined {
   const plain = plainSecret(text);
   const replace = "replace it on all nodes with the output of `mosaik secret`";
@@ -116,7 +120,11 @@ export function problemWithSecret(text: string): string | undefined {
     : undefined;
 }
 
-/** Validates the `secret` option. @throws `bad-option` */
+/**
+ * Validates the `secret` option.
+ *
+ * @throws `bad-option`
+ */
 export function secretsOf(secret: OneOrMore<string> | undefined): readonly Secret[] {
   if (secret === undefined) return [];
   const texts: readonly unknown[] = Array.isArray(secret) ? secret : [secret];

@@ -22,7 +22,8 @@ const TOO_OLD = "runs a version before 0.7.0: back up on its host, with `--data-
  * Finds a node that has all wanted groups, and proves that this client may read each of them.
  *
  * @param only - undefined for all groups of the nodes at the configured addresses, or of the network if those have none
- * @throws ReadError, whose message is the group's name or short id if that group denies access; the reason of the signal
+ * @throws ReadError, whose message is the group's name or short id if that group denies access; the reason of the
+ * signal
  */
 export async function chooseBackupNode(
   surveyor: Surveyor,
@@ -87,8 +88,9 @@ function groupsOf(reports: readonly ReceivedReport[]): ReadonlyMap<UniqueId, str
 }
 
 /**
- * Lists the nodes that have all these groups. Those with current data come first, and then voters and nodes with a disk, which stay longest. Among
- * equals, the addressed node wins, because the operator expects its unjoined stores in the warning.
+ * Lists the nodes that have all these groups. Those with current data come first, and then voters and nodes with a
+ * disk, which stay longest. Among equals, the addressed node wins, because the operator expects its unjoined stores in
+ * the warning.
  */
 function rankNodes(
   surveyor: Surveyor,

@@ -316,7 +316,8 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
     ...{ name: "prices", role, values, missed: 5, peerCount: peers.length, peers },
   });
   const produced = stream("producer", 30, [peer("bob", 20, 0, 1), peer("cyd", 10, 5, 0.5)]);
-  // The producer's word counts for its links, unless the consumer has missed more. Dan, who produces too, did not answer.
+  // The producer's word counts for its links, unless the consumer has missed more. Dan, who produces too, did not
+  // answer.
   const consumed = stream("consumer", 15, [peer("ada", 9, 9, 0.1), peer("dan", 6, 0)]);
   const reports = [
     { ...report("ada", []), streams: [produced] },

@@ -126,11 +126,16 @@ export interface MembershipSummary {
   /** The id of the group. */
   readonly id: string;
   readonly role: RoleSummary;
-  /** Only with the role `follows`: true for an observer, false for a learner. Missing if the node is older than 0.9.0. */
+  /**
+   * Only with the role `follows`: true for an observer, false for a learner. Missing if the node is older than 0.9.0.
+   */
   readonly isObserver?: boolean;
 }
 
-/** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the group is hidden, and so is the role. */
+/**
+ * A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the group is hidden, and so is
+ * the role.
+ */
 export type RoleSummary = "leads" | "votes" | "follows" | "silent" | "member";
 
 /** A problem and the node that reported it, with times on this host's clock. */
@@ -219,7 +224,11 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
 
 type View = { readonly by: ReceivedReport; readonly view: GroupReport };
 
-/** All members' views of each group, sorted by group name. Closed members are skipped. @param lost - listed even without a view */
+/**
+ * All members' views of each group, sorted by group name. Closed members are skipped.
+ *
+ * @param lost - listed even without a view
+ */
 function viewsOf(
   reports: readonly ReceivedReport[],
   lost: readonly string[] = [],
@@ -336,7 +345,10 @@ function reportedBy({ reports }: Survey): readonly NodeProblem[] {
   );
 }
 
-/** Only the node with the backup knows that a failed restore has cost the quorum. The others would suggest recovering the old state. */
+/**
+ * Only the node with the backup knows that a failed restore has cost the quorum. The others would suggest recovering
+ * the old state.
+ */
 function preferRestoringNode(all: readonly NodeProblem[]): readonly NodeProblem[] {
   const restoring = all.filter(
     ({ code, group, by }) =>
@@ -445,7 +457,8 @@ function eventsOf(
     const isOwn = code !== undefined && problemKind(code).shared !== "always";
     const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by.id : ""]);
     const last = latest.get(fact);
-    // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its state.
+    // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its
+    // state.
     const isNew = last?.type !== type || atMs - last.atMs > SAME_EVENT_MS;
     latest.set(fact, { type, atMs });
     if (!isNew) continue;

@@ -34,7 +34,10 @@ export class ReadError extends Error {
   }
 }
 
-/** The time allowed for a response to start. A member gives up after 2 s, or 22 s when waiting for a change, and may throttle the request first. */
+/**
+ * The time allowed for a response to start. A member gives up after 2 s, or 22 s when waiting for a change, and may
+ * throttle the request first.
+ */
 const ANSWER_MS = 3_000;
 const CHANGE_MS = 30_000;
 /** The time between two pieces of an answer. A large one on a slow line takes long. */
@@ -78,7 +81,11 @@ export class CollectionReader {
     return this.#readFromAnyMember(request, signal);
   }
 
-  /** Lists the collections that are not empty, as items with a `kind` and a `size`. @throws as `read` */
+  /**
+   * Lists the collections that are not empty, as items with a `kind` and a `size`.
+   *
+   * @throws as `read`
+   */
   async list(isCurrent: boolean, signal: AbortSignal): Promise<Pick<ReadCollection, "size" | "items">> {
     const answer = await this.#readFromAnyMember(
       { collection: "", key: undefined, isCurrent, known: undefined },
@@ -98,7 +105,8 @@ export class CollectionReader {
   }
 
   /**
-   * Asks every member how it has defined a collection, because each service opens only what it uses. Members that fail to answer are left out.
+   * Asks every member how it has defined a collection, because each service opens only what it uses. Members that fail
+   * to answer are left out.
    *
    * @throws as `read`
    */
@@ -158,7 +166,8 @@ export class CollectionReader {
         this.#members = others;
       }
     }
-    // The previously known members are gone, and others may have joined. After a restart, the known position may belong to a different history.
+    // The previously known members are gone, and others may have joined. After a restart, the known position may belong
+    // to a different history.
     if (!isNew)
       return this.#readFromAnyMember(
         { ...request, known: undefined },
@@ -222,7 +231,11 @@ export function checkAnyAnswered({ reports, unasked }: Survey): void {
   throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
 }
 
-/** The reports of a group's members. @throws ReadError if there is none */
+/**
+ * The reports of a group's members.
+ *
+ * @throws ReadError if there is none
+ */
 export function membersIn(survey: Survey, group: UniqueId): readonly ReceivedReport[] {
   checkAnyAnswered(survey);
   const members = survey.reports.filter((report) => isMember(report, group));

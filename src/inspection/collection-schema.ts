@@ -73,9 +73,16 @@ function readItem(sent: unknown) {
   } as const;
 }
 
-/** Checks an answer that came from a node. @throws DecodeError */
+/**
+ * Checks an answer that came from a node.
+ *
+ * @throws DecodeError
+ */
 export const readCollection = object({
-  /** The kind of collection, such as `map`, `priority-queue` or `locks`. Undefined: there is no such collection, or it is empty. */
+  /**
+   * The kind of collection, such as `map`, `priority-queue` or `locks`. Undefined: there is no such collection, or it
+   * is empty.
+   */
   kind: optional(text),
   /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
   position: number,
@@ -84,7 +91,10 @@ export const readCollection = object({
   /** The number of all items. There are fewer `items` if they did not fit in one answer. */
   size: number,
   items: list(readItem),
-  /** How the member has defined the collection. Without `kind` if it has not opened it. Undefined if the member runs 0.2.0. */
+  /**
+   * How the member has defined the collection. Without `kind` if it has not opened it. Undefined if the member runs
+   * 0.2.0.
+   */
   opened: optional(object({ kind: optional(text), hasCodec: optional(boolean), keepDoneMs: optional(number) })),
   /** Set for a queue, and in the answer to any request for a page of jobs. */
   queue: optional(queueReport),

@@ -16,7 +16,11 @@ const reportedEvent = object({
 });
 const answer = object({ events: list(reportedEvent) });
 
-/** Checks the events that came from a node. @throws DecodeError */
+/**
+ * Checks the events that came from a node.
+ *
+ * @throws DecodeError
+ */
 export function readEvents(document: unknown): readonly ReportedEvent[] {
   return answer(document).events;
 }

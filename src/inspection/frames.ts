@@ -69,7 +69,10 @@ export const TOPIC = {
   history: 5,
   /** The content of a collection. The question has a `ReadRequest`. */
   content: 6,
-  /** Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. Since 0.3.0. */
+  /**
+   * Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. Since
+   * 0.3.0.
+   */
   jobs: 7,
   /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. Since 0.5.0. */
   recovery: 8,
@@ -102,11 +105,14 @@ export const REFUSAL = {
 export interface Question {
   readonly id: number;
   readonly topic: number;
-  /** For `TOPIC.events`: the number of the first event that is wanted. For `TOPIC.history`: the time of the last known point. Otherwise 0. */
+  /**
+   * For `TOPIC.events`: the number of the first event that is wanted. For `TOPIC.history`: the time of the last known
+   * point. Otherwise 0.
+   */
   readonly since: number;
   /**
-   * Only for `TOPIC.report`, `TOPIC.events` and `TOPIC.history`: asks for the hidden groups that the client could observe, with a proof of each group
-   * secret that it has. Since 0.10.0.
+   * Only for `TOPIC.report`, `TOPIC.events` and `TOPIC.history`: asks for the hidden groups that the client could
+   * observe, with a proof of each group secret that it has. Since 0.10.0.
    */
   readonly groupProofs?: readonly Uint8Array[] | undefined;
   /** Only for `TOPIC.content` and `TOPIC.jobs`. */
@@ -122,11 +128,17 @@ const BACKUP_STEPS = ["describe", "start", "next", "cancel", "complete", "outbox
 const OUTBOX_ACTIONS = ["read", "pause", "resume"] as const;
 
 export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
-  /** After `start`, each `next` returns a chunk, and the last one a summary. `complete` reports that the backup is stored. */
+  /**
+   * After `start`, each `next` returns a chunk, and the last one a summary. `complete` reports that the backup is
+   * stored.
+   */
   readonly step: (typeof BACKUP_STEPS)[number];
   /** Only for the step `revision`: the interval of the backups. Since 0.8.0. */
   readonly intervalMs?: number | undefined;
-  /** Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. Since 0.9.0. */
+  /**
+   * Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. Since
+   * 0.9.0.
+   */
   readonly knowsEmits?: boolean | undefined;
   /** Only for the step `complete`: a different service writes to the same series. Since 0.9.0. */
   readonly hasConflict?: boolean | undefined;
@@ -157,7 +169,9 @@ export interface ReadRequest {
   readonly key: string | undefined;
   /** The answer has all writes that had resolved before. Otherwise it has what the member knows. */
   readonly isCurrent: boolean;
-  /** The response waits until the position differs from this one, or until a timeout. Undefined: respond immediately. */
+  /**
+   * The response waits until the position differs from this one, or until a timeout. Undefined: respond immediately.
+   */
   readonly known: number | undefined;
   /** Only for `TOPIC.jobs`. An empty `state` means each state, and `offset` and `limit` apply to each separately. */
   readonly page?: { readonly state: string; readonly offset: number; readonly limit: number } | undefined;
@@ -175,7 +189,11 @@ export function encodeShown({ tickets, tags }: ShownTickets): Uint8Array {
   return writer.finish();
 }
 
-/** Fields that a later version appends are skipped. @throws DecodeError */
+/**
+ * Fields that a later version appends are skipped.
+ *
+ * @throws DecodeError
+ */
 export function decodeShown(payload: Uint8Array): ShownTickets {
   // A rule caches an unauthenticated peer's credentials, so they get the same size limit as a peer entry.
   if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("the tickets exceed the size limit");
@@ -203,7 +221,11 @@ export function encodeQuestion({ id, topic, since, groupProofs, read, recovery, 
   return writer.finish();
 }
 
-/** Fields that a later version appends are skipped. @throws DecodeError */
+/**
+ * Fields that a later version appends are skipped.
+ *
+ * @throws DecodeError
+ */
 export function decodeQuestion(payload: Uint8Array): Question {
   const reader = new ByteReader(payload);
   const question = { id: reader.varint(), topic: reader.u8(), since: reader.varint() };
@@ -268,7 +290,11 @@ export function* encodeAnswer(id: number, text: Uint8Array, { isEnd = true } = {
   }
 }
 
-/** Joins the pieces of one answer and parses it. @throws DecodeError */
+/**
+ * Joins the pieces of one answer and parses it.
+ *
+ * @throws DecodeError
+ */
 export function parseAnswer(pieces: readonly Uint8Array[]): unknown {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(pieces)));
@@ -289,7 +315,10 @@ export function parseBackupAnswer(pieces: readonly Uint8Array[]): BackupAnswer {
   return { document: parseAnswer([whole.subarray(0, end)]), bytes: whole.subarray(end) };
 }
 
-/** The key material for `Question.groupProofs`. It names no group, because the client does not know which secret belongs to which. */
+/**
+ * The key material for `Question.groupProofs`. It names no group, because the client does not know which secret belongs
+ * to which.
+ */
 export function exportedForAnyGroup(link: Pick<Link, "exportKey">): Uint8Array {
   return link.exportKey("mosaik inspect any group", new Uint8Array(0), 32);
 }

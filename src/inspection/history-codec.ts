@@ -17,7 +17,11 @@ export function flatPoints(points: readonly HistoryPoint[]): readonly number[] {
   return points.flatMap(({ atMs, position, calls, callsMs }) => [atMs, position, calls, callsMs]);
 }
 
-/** Checks the history that came from a node. @throws DecodeError */
+/**
+ * Checks the history that came from a node.
+ *
+ * @throws DecodeError
+ */
 export function readHistory(document: unknown): readonly GroupHistory[] {
   return answer(document).groups.map(({ id, points: flat }) => {
     const points = Array.from({ length: Math.floor(flat.length / POINT_NUMBERS) }, (_, index): HistoryPoint => {

@@ -28,7 +28,9 @@ export class HistoryRecorder {
     this.#clock = clock;
   }
 
-  /** Adds a point for each group, and forgets groups that this node has left. Called every `LIMITS.historyIntervalMs`. */
+  /**
+   * Adds a point for each group, and forgets groups that this node has left. Called every `LIMITS.historyIntervalMs`.
+   */
   record(members: readonly JoinedMember[]): void {
     const atMs = this.#clock.wallMs();
     const ids = new Set(members.map(({ id }) => id));
@@ -70,7 +72,10 @@ export class HistoryRecorder {
   }
 }
 
-/** The last points of one group, as plain numbers. Every node keeps them for every group, and objects would take three times the memory. */
+/**
+ * The last points of one group, as plain numbers. Every node keeps them for every group, and objects would take three
+ * times the memory.
+ */
 class Points {
   readonly incarnation: string | undefined;
   /** The fields of each point, in their order. Once it is full, the newest point replaces the oldest. */

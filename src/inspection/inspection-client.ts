@@ -85,8 +85,8 @@ interface Waiting {
 }
 
 /**
- * An inspection client. It proves the network's secret but is not a peer: it is in no catalog or group and does not listen, so no
- * node counts it.
+ * An inspection client. It proves the network's secret but is not a peer: it is in no catalog or group and does not
+ * listen, so no node counts it.
  */
 export class InspectionClient {
   readonly #endpoint: CountingEndpoint;
@@ -253,7 +253,8 @@ export class InspectionLink {
   /**
    * Like `ask`, for the report, the events or the history.
    *
-   * @param groupSecrets - they are proved, and not sent. Unless this is undefined, the answer includes the hidden groups that this client could observe
+   * @param groupSecrets - they are proved, and not sent. Unless this is undefined, the answer includes the hidden
+   * groups that this client could observe
    */
   askAboutGroups(topic: number, since: number, groupSecrets: readonly Secret[] | undefined): Promise<unknown> {
     const groupProofs = this.isOpen
@@ -292,13 +293,21 @@ export class InspectionLink {
     return readCollection(await this.ask(topic, 0, { ...request, proof }, onPiece));
   }
 
-  /** Plans or runs a recovery, and returns what the node sent, unchecked. @throws VisitError */
+  /**
+   * Plans or runs a recovery, and returns what the node sent, unchecked.
+   *
+   * @throws VisitError
+   */
   recover(request: Omit<RecoveryRequest, "proof">, secret: Secret | undefined): Promise<unknown> {
     const recovery = { ...request, proof: this.#proofOf(secret, request.group) };
     return this.#sendQuestion({ topic: TOPIC.recovery, since: 0, recovery });
   }
 
-  /** Runs a step of a backup. The answer's document is unchecked. @throws VisitError */
+  /**
+   * Runs a step of a backup. The answer's document is unchecked.
+   *
+   * @throws VisitError
+   */
   backUp(request: Omit<BackupRequest, "proof">, secret: Secret | undefined): Promise<BackupAnswer> {
     const backup = { ...request, proof: this.#proofOf(secret, request.group) };
     return this.#sendQuestion({ topic: TOPIC.backup, since: 0, backup }) as Promise<BackupAnswer>;

@@ -3,7 +3,10 @@ import { boolean, list, number, object, optional, peerId, text, texts } from "./
 export type ReportedProblem = ReturnType<typeof reportedProblem>;
 const reportedProblem = object({
   code: text,
-  /** Distinguishes problems with the same code. Equal on all nodes that report the same fact, such as the id of an unreachable voter. */
+  /**
+   * Distinguishes problems with the same code. Equal on all nodes that report the same fact, such as the id of an
+   * unreachable voter.
+   */
   key: text,
   /** The id of the group concerned. */
   group: optional(text),
@@ -52,7 +55,9 @@ export const queueReport = object({
   isPaused: boolean,
   /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
   oldestWaitingMs: optional(number),
-  /** The items of followed lists that are not yet jobs. Undefined if it follows none, or the node is older than 0.9.0. */
+  /**
+   * The items of followed lists that are not yet jobs. Undefined if it follows none, or the node is older than 0.9.0.
+   */
   lag: optional(number),
 });
 
@@ -74,7 +79,9 @@ const collectionsReport = object({
   queueCount: optional(number),
   /** Some of the `queueCount` queues: those whose jobs have no worker, then those with the most jobs. */
   queues: optional(list(queueReport)),
-  /** Both are undefined unless this member has a gateway. The first has its own totals, and the second is the group's. */
+  /**
+   * Both are undefined unless this member has a gateway. The first has its own totals, and the second is the group's.
+   */
   gateway: optional(
     object({
       requests: number,
@@ -95,7 +102,9 @@ const databaseReport = object({
   copy: optional(object({ bytes: number, totalBytes: number })),
 });
 
-/** One member's view of a group. A client that could not observe the group gets only the fields up to `votersConnected`. */
+/**
+ * One member's view of a group. A client that could not observe the group gets only the fields up to `votersConnected`.
+ */
 export type GroupReport = ReturnType<typeof groupReport>;
 const groupReport = object({
   id: text,
@@ -129,7 +138,10 @@ const groupReport = object({
   timers: optional(number),
   /** The state machine version that the group uses. Since 0.7.0. */
   version: optional(number),
-  /** A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the switch. Since 0.7.0. */
+  /**
+   * A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the
+   * switch. Since 0.7.0.
+   */
   pendingVersion: optional(object({ version: number, waitsFor: list(peerId), inMs: optional(number) })),
 });
 
@@ -158,7 +170,9 @@ const streamPeerReport = object({
   missed: number,
   /** Values that wait for the consumer. */
   queued: number,
-  /** The part of the values that the consumer got, over the last half minute, from 0 to 1. Undefined if there were none. */
+  /**
+   * The part of the values that the consumer got, over the last half minute, from 0 to 1. Undefined if there were none.
+   */
   share: optional(number),
 });
 
@@ -222,7 +236,10 @@ export type RotationReport = ReturnType<typeof rotationReport>;
 const rotationReport = object({
   /** The number of the node's secrets. */
   secrets: number,
-  /** `new` if the node got its first secret after the others, `old` if it got another one later, `unknown` if it got them together. */
+  /**
+   * `new` if the node got its first secret after the others, `old` if it got another one later, `unknown` if it got
+   * them together.
+   */
   first: text,
   /** The inspector has proved the node's first secret. */
   isFirstProved: boolean,
@@ -260,15 +277,24 @@ export const readReport = object({
   /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),
   problems: list(reportedProblem),
-  /** Problems that do not change the verdict. They are separate because clients before 0.4.0 count every unknown code in `problems`. */
+  /**
+   * Problems that do not change the verdict. They are separate because clients before 0.4.0 count every unknown code in
+   * `problems`.
+   */
   advisories: optional(list(reportedProblem)),
   groups: list(groupReport),
   /** Other nodes that this one knows, including unreachable voters of its groups. */
   peers: list(peerReport),
-  /** Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is there twice. */
+  /**
+   * Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is
+   * there twice.
+   */
   streams: optional(list(streamReport)),
   streamCount: optional(number),
-  /** The first services of `serviceCount`, once for each role that the node has in them. Version 0.2.0 reports neither field. */
+  /**
+   * The first services of `serviceCount`, once for each role that the node has in them. Version 0.2.0 reports neither
+   * field.
+   */
   services: optional(list(serviceReport)),
   serviceCount: optional(number),
   /** Undefined if the network has no `require` on this node. */

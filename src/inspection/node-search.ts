@@ -17,7 +17,9 @@ const NOTHING_REACHED = {
   dht: "lists only nodes that this host cannot reach: check their firewalls and `advertise`, or start a relay that all can reach. The record of a crashed node lasts up to 10 minutes",
 } as const;
 
-/** A node that has announced itself. Anyone can replay a record from another address, so it must be dialed by its id. */
+/**
+ * A node that has announced itself. Anyone can replay a record from another address, so it must be dialed by its id.
+ */
 export interface AnnouncedNode {
   readonly id: PeerId;
   readonly address: string;
@@ -150,7 +152,11 @@ export interface SearchTarget extends Pick<NodeSearchOptions, "bootstrap" | "tim
   readonly onBug: Searcher["onBug"];
 }
 
-/** Starts a search on the real network. @throws `bad-option` for a malformed secret or address */
+/**
+ * Starts a search on the real network.
+ *
+ * @throws `bad-option` for a malformed secret or address
+ */
 export function openSearch({ network, secret, bootstrap, timeoutMs, onBug }: SearchTarget): NodeSearch {
   const env = realEnv();
   const secrets = secretsOf(secret);

@@ -31,11 +31,18 @@ export interface OpenSurvey {
   readonly present: InspectionClient["present"];
   /** Returns a group's id, which also identifies a group whose name is hidden by a secret. */
   groupId(name: string): UniqueId;
-  /** @param secret - that of the group, if it has one. @throws `bad-option` for a secret of wrong form */
+  /**
+   * @param secret - that of the group, if it has one.
+   * @throws `bad-option` for a secret of wrong form
+   */
   reader(group: string, secret: string | undefined): CollectionReader;
   /** @param secret - as for `reader` */
   recovery(group: string, secret: string | undefined): RemoteRecovery;
-  /** As `chooseBackupNode`. @param group - undefined for all groups */
+  /**
+   * As `chooseBackupNode`.
+   *
+   * @param group - undefined for all groups
+   */
   backup(
     group: string | undefined,
     secrets: OneOrMore<string> | undefined,

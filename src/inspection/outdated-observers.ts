@@ -1,8 +1,8 @@
 import type { ReportedProblem } from "./node-report-schema.ts";
 
 /**
- * Keeps one problem for each observer that a group rejects as too old. Each member that rejects it reports that, and nodes up to 0.8.0 report
- * `refused` and `waiting` instead.
+ * Keeps one problem for each observer that a group rejects as too old. Each member that rejects it reports that, and
+ * nodes up to 0.8.0 report `refused` and `waiting` instead.
  */
 export function mergeOutdatedObservers<Problem extends ReportedProblem & { readonly by: { readonly id: string } }>(
   all: readonly Problem[],

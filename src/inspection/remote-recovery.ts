@@ -41,7 +41,10 @@ export interface ChosenMember {
   readonly plan: ReturnType<typeof plan>;
 }
 
-/** One member with such an objection stops the recovery on all, because the others may only be partitioned from the group. */
+/**
+ * One member with such an objection stops the recovery on all, because the others may only be partitioned from the
+ * group.
+ */
 const VETOES: ReadonlySet<unknown> = new Set(["leader", "majority", "recovered", "under-way"]);
 /** This stops the recovery on all members too, because it would move the group into the memory of one process. */
 const ON_DISK =
@@ -63,7 +66,8 @@ export class RemoteRecovery {
   }
 
   /**
-   * Asks every member for its plan. Of those that could recover, it chooses a voter, and then the lowest id, so that two operators choose the same one.
+   * Asks every member for its plan. Of those that could recover, it chooses a voter, and then the lowest id, so that
+   * two operators choose the same one.
    *
    * @throws ReadError; the reason of `signal`
    */
@@ -92,7 +96,11 @@ export class RemoteRecovery {
     return planned.find(({ plan }) => plan.refusal?.reason === "newer-log") ?? planned[0];
   }
 
-  /** Recovers the group on this member. @returns the position that was kept, or the error. A lost answer has the outcome `unknown` */
+  /**
+   * Recovers the group on this member.
+   *
+   * @returns the position that was kept, or the error. A lost answer has the outcome `unknown`
+   */
   async run(
     member: ChosenMember,
     { isForced, timeoutMs }: { readonly isForced: boolean; readonly timeoutMs: number },
@@ -107,7 +115,10 @@ export class RemoteRecovery {
     }
   }
 
-  /** @returns the plan, or why this member has none @throws ReadError */
+  /**
+   * @returns the plan, or why this member has none
+   * @throws ReadError
+   */
   async #planOf(id: string, signal: AbortSignal): Promise<ChosenMember["plan"] | string> {
     try {
       const { plan, error } = await this.#ask(id, "plan", PLAN_MS, signal);

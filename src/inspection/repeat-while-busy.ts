@@ -1,11 +1,14 @@
 import { type Clock, LIMITS } from "../env/index.ts";
 
-/** An attempt that fails after this time has run into the timeout of a handshake or a link, so its node may only be busy. */
+/**
+ * An attempt that fails after this time has run into the timeout of a handshake or a link, so its node may only be
+ * busy.
+ */
 const TIMED_OUT_MS = 0.8 * LIMITS.handshakeTimeoutMs;
 
 /**
- * Repeats an attempt to reach a node for as long as it times out, or until `signal` aborts. A node that wakes up finds the abandoned connections first,
- * and may drop the latest one for them, so that attempt is repeated too.
+ * Repeats an attempt to reach a node for as long as it times out, or until `signal` aborts. A node that wakes up finds
+ * the abandoned connections first, and may drop the latest one for them, so that attempt is repeated too.
  *
  * @throws what the last attempt threw
  */

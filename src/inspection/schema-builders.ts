@@ -1,4 +1,7 @@
-/** Schemas for the JSON that nodes send. Each schema checks untrusted input and also defines its TypeScript type, so the two cannot drift apart. */
+/**
+ * Schemas for the JSON that nodes send. Each schema checks untrusted input and also defines its TypeScript type, so the
+ * two cannot drift apart.
+ */
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DecodeError } from "../wire/index.ts";
 

@@ -4,7 +4,10 @@ import type { ReceivedReport } from "./survey.ts";
 export interface AdmissionSummary {
   readonly id: string;
   readonly name: string;
-  /** What admits it, in the words of the validators. They quote tickets, so they may hold anything. Empty if no ticket does. */
+  /**
+   * What admits it, in the words of the validators. They quote tickets, so they may hold anything. Empty if no ticket
+   * does.
+   */
   readonly by: readonly string[];
   /** The earliest expiry of its admission on any node, by this host's wall clock. Null if it never expires. */
   readonly untilMs: number | null;

@@ -2,7 +2,9 @@ import type { CollectionsReport, LockReport } from "./node-report-schema.ts";
 
 /** Statistics of a collection group. */
 export interface CollectionsSummary extends Omit<CollectionsReport, "locks" | "gateway"> {
-  /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
+  /**
+   * The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`.
+   */
   readonly locks: readonly LockSummary[];
   /** One for each node that has a gateway. Missing if none has. */
   readonly gateways?: readonly (NonNullable<CollectionsReport["gateway"]> & { readonly node: string })[];
@@ -23,7 +25,8 @@ interface MemberView {
 }
 
 /**
- * Uses one member's statistics. A restarted member has less history, so each lock gets the earliest time that any member reports.
+ * Uses one member's statistics. A restarted member has less history, so each lock gets the earliest time that any
+ * member reports.
  *
  * @param views - the most credible one first
  */

@@ -11,7 +11,8 @@ export interface LostGroupsSummary<Problem> {
 }
 
 /**
- * Merges the reports of `group-lost`. A node cannot distinguish a dead member from a partition, so a member that answered overrules it.
+ * Merges the reports of `group-lost`. A node cannot distinguish a dead member from a partition, so a member that
+ * answered overrules it.
  *
  * @param only - a group whose name the user has given
  */

@@ -2,7 +2,10 @@ import type { ReceivedReport, Survey } from "./survey.ts";
 
 /** A rotation of the network's secret: some node has several secrets. */
 export interface RotationSummary {
-  /** Whether the old secret can be removed now. Null if the nodes agree, and none of them knows which secret is the new one. */
+  /**
+   * Whether the old secret can be removed now. Null if the nodes agree, and none of them knows which secret is the new
+   * one.
+   */
   readonly isSafe: boolean | null;
   /** The names of the nodes that hold the last step up. */
   readonly waitsFor: readonly string[];
@@ -17,8 +20,9 @@ const LAST_STEP = "the secret is being rotated, and the last step";
 /**
  * Determines whether the last step of a rotation is safe. Null if no node has several secrets. Pure.
  *
- * Nodes send nothing derived from a secret, so secrets are compared through the one that the client proved: each node reports whether that is
- * its first one. The comparison assumes two secrets, and needs only one node that knows which is new.
+ * Nodes send nothing derived from a secret, so secrets are compared through the one that the client proved: each node
+ * reports whether that is its first one. The comparison assumes two secrets, and needs only one node that knows which
+ * is new.
  */
 export function summarizeRotation(survey: Survey, nameOf: (id: string) => string): RotationSummary | null {
   const { reports } = survey;
@@ -53,8 +57,9 @@ export function summarizeRotation(survey: Survey, nameOf: (id: string) => string
 type Clause = readonly [names: readonly string[], ofOne: string, ofSeveral: string];
 
 /**
- * Summarizes a rotation for a client with several secrets. It proves all of them, so the reports do not show which one a node prefers. But the
- * nodes prove theirs too, and the other secrets can be removed once all nodes accept the client's first one.
+ * Summarizes a rotation for a client with several secrets. It proves all of them, so the reports do not show which one
+ * a node prefers. But the nodes prove theirs too, and the other secrets can be removed once all nodes accept the
+ * client's first one.
  */
 function summarizeAcceptance(survey: Survey, nameOf: (id: string) => string): RotationSummary {
   const namesOf = (ids: readonly string[]): readonly string[] => ids.map(nameOf).sort();

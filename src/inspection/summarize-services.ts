@@ -6,7 +6,10 @@ export interface ServiceSummary {
   /** Names of the nodes that serve it, and of those that have a client for it. */
   readonly servers: readonly string[];
   readonly callers: readonly string[];
-  /** Calls that its current servers have started, and those of them whose handler failed. A `Rejection` is not a failure. */
+  /**
+   * Calls that its current servers have started, and those of them whose handler failed. A `Rejection` is not a
+   * failure.
+   */
   readonly calls: number;
   readonly failed: number;
   /** Calls of its current callers that ended with `no-reply`, `no-server` or `overloaded`. */
@@ -15,10 +18,16 @@ export interface ServiceSummary {
   readonly inFlight: number;
   /** Calls that wait at their callers for a server. */
   readonly queued: number;
-  /** Calls per second in the last half minute, and those that failed or got no answer in time. Null if all its nodes run 0.3.0. */
+  /**
+   * Calls per second in the last half minute, and those that failed or got no answer in time. Null if all its nodes run
+   * 0.3.0.
+   */
   readonly perSecond: number | null;
   readonly failedPerSecond: number | null;
-  /** The latency that its callers saw in that time, estimated from a histogram that ends at 10 seconds. Null without calls. */
+  /**
+   * The latency that its callers saw in that time, estimated from a histogram that ends at 10 seconds. Null without
+   * calls.
+   */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
 }
@@ -64,7 +73,10 @@ export function summarizeServices(
     });
 }
 
-/** The larger of the servers' and the callers' figure, because servers miss unanswered calls, and some callers may not have reported. */
+/**
+ * The larger of the servers' and the callers' figure, because servers miss unanswered calls, and some callers may not
+ * have reported.
+ */
 function rateOf(roles: readonly (readonly Reported[])[], field: "perSecond" | "failedPerSecond"): number | null {
   if (roles.flat().every(({ recent }) => recent === undefined)) return null;
   return Math.max(...roles.map((all) => all.reduce((total, { recent }) => total + (recent?.[field] ?? 0), 0)));

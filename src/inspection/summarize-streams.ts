@@ -5,7 +5,10 @@ export interface StreamSummary {
   /** Names of the nodes that produce it, and of those that consume it. */
   readonly producers: readonly string[];
   readonly consumers: readonly string[];
-  /** Values sent, once for each consumer, and values that consumers missed. Only a consumer knows of those that it could not read. */
+  /**
+   * Values sent, once for each consumer, and values that consumers missed. Only a consumer knows of those that it could
+   * not read.
+   */
   readonly sent: number;
   readonly missed: number;
   /** The slowest ones first, at most 256. There may be more. */
@@ -65,7 +68,10 @@ export function summarizeStreams(
     });
 }
 
-/** The links, with the ids of both ends. Only producers know the queue length, so a consumer's report can only raise their `missed`. */
+/**
+ * The links, with the ids of both ends. Only producers know the queue length, so a consumer's report can only raise
+ * their `missed`.
+ */
 function linksOf(producers: readonly NodeStreamReport[], consumers: readonly NodeStreamReport[]): StreamLinkSummary[] {
   const links = new Map<string, StreamLinkSummary>();
   const add = (producer: string, consumer: string, { values, missed, queued, share }: StreamPeerReport): void => {

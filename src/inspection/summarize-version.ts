@@ -1,7 +1,10 @@
 import type { GroupReport } from "./node-report-schema.ts";
 
 export interface VersionSummary {
-  /** The state machine version that the group uses. Missing if the group is hidden or has not formed, or if all nodes are older than 0.7.0. */
+  /**
+   * The state machine version that the group uses. Missing if the group is hidden or has not formed, or if all nodes
+   * are older than 0.7.0.
+   */
   readonly version?: number;
   /** Only while some member has a newer version. */
   readonly pendingVersion?: {
@@ -13,7 +16,11 @@ export interface VersionSummary {
   };
 }
 
-/** Merges the members' reports of a group's version. @param leader - the leader's report, if it answered */
+/**
+ * Merges the members' reports of a group's version.
+ *
+ * @param leader - the leader's report, if it answered
+ */
 export function summarizeVersion(
   views: readonly GroupReport[],
   leader: GroupReport | undefined,

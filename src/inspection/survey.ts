@@ -49,9 +49,14 @@ export interface ReceivedReport extends NodeReport {
 export interface SurveyRoundOptions {
   /** Ask for the events that nodes remember. */
   readonly hasEvents?: boolean;
-  /** Ask for the history of groups, from the time on that this returns for the id of a node, by the node's own clock. */
+  /**
+   * Ask for the history of groups, from the time on that this returns for the id of a node, by the node's own clock.
+   */
   readonly historySince?: (node: string) => number;
-  /** Ask for the hidden groups that the client could observe, with its tickets and these group secrets. Default: they stay hidden. */
+  /**
+   * Ask for the hidden groups that the client could observe, with its tickets and these group secrets. Default: they
+   * stay hidden.
+   */
   readonly groupSecrets?: readonly Secret[];
   /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `graceMs`. */
   readonly isEnough?: (report: ReceivedReport) => boolean;
@@ -92,7 +97,10 @@ export interface SurveyorOptions {
   readonly graceMs: number;
   /** The timeout while no node has answered. */
   readonly timeoutMs: number;
-  /** A survey waits `timeoutMs` in total for all nodes, even once one has answered, and dials again if a handshake or a link times out. */
+  /**
+   * A survey waits `timeoutMs` in total for all nodes, even once one has answered, and dials again if a handshake or a
+   * link times out.
+   */
   readonly isPatient?: boolean | undefined;
 }
 
@@ -148,7 +156,10 @@ export class Surveyor {
 interface Kept {
   readonly visits: Map<string, InspectionLink>;
   readonly found: Map<string, PeerId>;
-  /** The records of the search that were dialed. They outlive their nodes, so they are not dialed again while any node answers. */
+  /**
+   * The records of the search that were dialed. They outlive their nodes, so they are not dialed again while any node
+   * answers.
+   */
   readonly tried: Set<string>;
   /** When a patient survey gives up. */
   readonly endUs: number;
@@ -219,7 +230,10 @@ class Round {
       this.unasked.set(address, { id: undefined, name: "", address, failure: "silent", message });
   }
 
-  /** Queries announced nodes as they are found. The round waits for the search only until a node answers. Returns a function that stops it. */
+  /**
+   * Queries announced nodes as they are found. The round waits for the search only until a node answers. Returns a
+   * function that stops it.
+   */
   #queryAnnouncedNodes(search: NodeSearch): () => void {
     const keyOf = ({ id, address }: AnnouncedNode): string => `${id}@${address}`;
     const current = new Set(this.#visits.size === 0 ? [] : search.found.map(keyOf));
@@ -321,7 +335,9 @@ class Round {
     this.#enqueueRelayedQuery(target.id);
   }
 
-  /** Called when a node's addresses have had their chance, and when a relay names it, which may happen in either order. */
+  /**
+   * Called when a node's addresses have had their chance, and when a relay names it, which may happen in either order.
+   */
   #enqueueRelayedQuery(id: string): void {
     const target = this.#notDirect.get(id);
     if (target === undefined || !this.#relays.has(id) || this.#linked.has(id) || this.#relayed.has(id)) return;
@@ -353,8 +369,8 @@ class Round {
   /**
    * Returns undefined if the node is asked over another link.
    *
-   * The first link to a node is used, whether it goes to a configured or an advertised address. Behind a published port, only the
-   * former can be reached.
+   * The first link to a node is used, whether it goes to a configured or an advertised address. Behind a published
+   * port, only the former can be reached.
    */
   async #connectToNode(target: Target, attempt: AbortController): Promise<InspectionLink | undefined> {
     const { addresses } = target;

@@ -20,8 +20,9 @@ export interface AcceptingSideOptions<Client> {
 }
 
 /**
- * The accepting side: a stream's producer or a service's server. It feeds the catalog to `ConsumerAdmission`, and reports which clients may stay.
- * A client is the owner's state for one incoming link. The owner closes the links, because a server has to answer the running calls first.
+ * The accepting side: a stream's producer or a service's server. It feeds the catalog to `ConsumerAdmission`, and
+ * reports which clients may stay. A client is the owner's state for one incoming link. The owner closes the links,
+ * because a server has to answer the running calls first.
  */
 export class AcceptingSide<Client> {
   readonly #options: AcceptingSideOptions<Client>;

@@ -32,7 +32,11 @@ export class ConnectionCap {
     this.#onFull = onFull;
   }
 
-  /** Dials once a slot is free. @throws what `dial` throws, the reason of `signal` */
+  /**
+   * Dials once a slot is free.
+   *
+   * @throws what `dial` throws, the reason of `signal`
+   */
   async run<L extends DialledLink>(id: PeerId, signal: AbortSignal, dial: () => Promise<L>): Promise<L> {
     signal.throwIfAborted();
     const peer = this.#peers.get(id) ?? new PeerConnections();

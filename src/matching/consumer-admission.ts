@@ -49,8 +49,8 @@ export class ConsumerAdmission<Key> {
   readonly #clients = new Map<PeerId, ConsumerPeer<Key>>();
   readonly #owners = new Map<Key, ConsumerPeer<Key>>();
   /**
-   * Clients with events that `#evaluateDueClients` has not seen yet. A producer may have thousands of clients, so a new one must
-   * not cost a pass over all of them.
+   * Clients with events that `#evaluateDueClients` has not seen yet. A producer may have thousands of clients, so a new
+   * one must not cost a pass over all of them.
    */
   readonly #touched = new Set<ConsumerPeer<Key>>();
   #effects: AdmissionEffect<Key>[] = [];

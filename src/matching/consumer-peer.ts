@@ -43,7 +43,9 @@ export class ConsumerPeer<Key> {
     this.#updateUnmeasuredSince(nowMs);
   }
 
-  /** The code for an `objection`. A consumer that waits for a key server retries as soon as one that waits for a slot. */
+  /**
+   * The code for an `objection`. A consumer that waits for a key server retries as soon as one that waits for a slot.
+   */
   get refusalCode(): number {
     return this.#fit === "fits" && this.review?.isUndecided === true ? CLOSE.streamNoCapacity : CLOSE.streamNotAllowed;
   }

@@ -70,8 +70,9 @@ export function retryReasonOf(code: number): RetryReason {
 /**
  * Back-off for one producer: when it may be dialled again. It never gives up.
  *
- * The wait depends on the close code: short if the producer was full, because nothing announces a free slot, and long after a rejection, until either
- * side's entry changes. Each reason has a separate counter, so a peer cannot force rapid redials by alternating between them.
+ * The wait depends on the close code: short if the producer was full, because nothing announces a free slot, and long
+ * after a rejection, until either side's entry changes. Each reason has a separate counter, so a peer cannot force
+ * rapid redials by alternating between them.
  */
 export class DialBackoff {
   readonly #random: () => number;

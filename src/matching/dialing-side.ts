@@ -43,13 +43,15 @@ export interface DialingSideOptions<OwnDial extends Dial> {
   readonly onLink: (dial: OwnDial, link: PeerLink) => void;
   /** Called once for each dial, unless it was detached. `close` is undefined if this side ended it. */
   readonly onEnded: (dial: OwnDial, close: DialClose | undefined) => void;
-  /** Called when the links or their peers may have changed. `id` is the peer that was checked again, if there is one. */
+  /**
+   * Called when the links or their peers may have changed. `id` is the peer that was checked again, if there is one.
+   */
   readonly onChange: (id: PeerId | undefined) => void;
 }
 
 /**
- * The dialing side: a stream's consumer or a service's client. It feeds the catalog to `ProducerSelection`, and keeps at most one dial or link
- * for each peer that is selected. Its owner reads and writes the frames.
+ * The dialing side: a stream's consumer or a service's client. It feeds the catalog to `ProducerSelection`, and keeps
+ * at most one dial or link for each peer that is selected. Its owner reads and writes the frames.
  */
 export class DialingSide<OwnDial extends Dial> {
   readonly #options: DialingSideOptions<OwnDial>;
@@ -76,7 +78,11 @@ export class DialingSide<OwnDial extends Dial> {
     });
   }
 
-  /** Starts to dial, and to follow the catalog. @param announced - the other peers that announce the stream or service now */
+  /**
+   * Starts to dial, and to follow the catalog.
+   *
+   * @param announced - the other peers that announce the stream or service now
+   */
   start(announced: readonly PeerEntry[]): void {
     const { context, require, measure, onChange } = this.#options;
     const { directory } = context;
@@ -179,7 +185,8 @@ export class DialingSide<OwnDial extends Dial> {
   #refreshCandidate(id: PeerId): void {
     const { context, isAnnounced, hasDetached } = this.#options;
     const candidate = candidateOf(context.directory, id);
-    // A closing producer withdraws its announcement before it has sent its last values or replies, so it counts until its link ends.
+    // A closing producer withdraws its announcement before it has sent its last values or replies, so it counts until
+    // its link ends.
     const isProducer = this.#dials.has(id) || hasDetached?.(id) === true || isAnnounced(id);
     if (!isProducer) this.#selection.onGone(id, this.nowMs);
     else if (candidate === undefined) this.#selection.onLost(id, this.nowMs);

@@ -9,11 +9,17 @@ export interface OnlineStateOptions {
   readonly connected: () => Iterable<{ readonly peer: Peer }>;
   /** Starts to measure the round trips to connected peers. The returned function stops it. */
   readonly measure: () => () => void;
-  /** If set, the first `subscribed` without a rule also waits a limited time for the known peers that are still connecting. */
+  /**
+   * If set, the first `subscribed` without a rule also waits a limited time for the known peers that are still
+   * connecting.
+   */
   readonly known?: { readonly timers: Pick<Env, "after">; readonly areConnecting: () => boolean };
 }
 
-/** Tracks whether a producer, consumer or service client is online, which depends on the connected peers. Calls of `when` wait here. */
+/**
+ * Tracks whether a producer, consumer or service client is online, which depends on the connected peers. Calls of
+ * `when` wait here.
+ */
 export class OnlineState {
   readonly #options: OnlineStateOptions;
   readonly #waits: ConditionWaits;
@@ -67,7 +73,10 @@ export class OnlineState {
       this.#untilPeers(options, (rule) => this.#isClosed || !this.#hasEnoughPeers(rule, mayFit)),
   };
 
-  /** Otherwise the first peer to connect would end the wait, and the next values of the others would be lost without being counted. */
+  /**
+   * Otherwise the first peer to connect would end the wait, and the next values of the others would be lost without
+   * being counted.
+   */
   async #untilKnownPeers(known: NonNullable<OnlineStateOptions["known"]>, { signal }: Wait): Promise<void> {
     await tryWithin(known.timers, { timeoutMs: LIMITS.subscribeWaitMs, signal }, (either) =>
       this.#untilCondition(() => !known.areConnecting(), { signal: either }),
@@ -125,7 +134,10 @@ export class OnlineState {
   }
 }
 
-/** Like `fits`, but an unknown round trip passes. Otherwise `unsubscribed` would resolve just because measuring has only started. */
+/**
+ * Like `fits`, but an unknown round trip passes. Otherwise `unsubscribed` would resolve just because measuring has only
+ * started.
+ */
 function mayFit(peer: Peer, rule: PeerCount): boolean {
   return fits(peer, peer.rttMs === undefined ? { ...rule, maxRttMs: undefined } : rule);
 }

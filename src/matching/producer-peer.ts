@@ -71,7 +71,10 @@ export class ProducerPeer {
     return this.#phase === "connecting" || this.#phase === "connected";
   }
 
-  /** Whether the source will probably be connected soon: it is being checked or dialed, or has only to learn of this node first. */
+  /**
+   * Whether the source will probably be connected soon: it is being checked or dialed, or has only to learn of this
+   * node first.
+   */
   get isPending(): boolean {
     if (this.#phase !== "idle") return this.#phase !== "connected";
     return this.fit === "unmeasured" || (this.fit === "fits" && this.lastCode === CLOSE.unknownPeer);

@@ -6,7 +6,10 @@ import {
   UNDECIDED_AGAIN_MS,
 } from "../discovery/index.ts";
 
-/** The result of `evaluateTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets never expire. */
+/**
+ * The result of `evaluateTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets
+ * never expire.
+ */
 export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused" | "undecided";
 
 /**
@@ -119,7 +122,10 @@ export class TicketReview {
     }
   }
 
-  /** A validator that takes too long counts as rejecting the tickets. Otherwise a peer could stay for as long as a validator hangs. */
+  /**
+   * A validator that takes too long counts as rejecting the tickets. Otherwise a peer could stay for as long as a
+   * validator hangs.
+   */
   tick(nowMs: number): void {
     if (this.#openSinceMs === undefined || nowMs < this.#openSinceMs + QUESTION_MS_MAX) return;
     this.#asked = undefined;

@@ -8,5 +8,8 @@ export interface DatabaseSizes {
   readonly spaceBytes: number | undefined;
 }
 
-/** The property of a member that has its `DatabaseSizes`. A global symbol, because the database may come from another copy of the package. */
+/**
+ * The property of a member that has its `DatabaseSizes`. A global symbol, because the database may come from another
+ * copy of the package.
+ */
 export const DATABASE_SIZES = Symbol.for("mosaik.database-sizes/1");

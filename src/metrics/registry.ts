@@ -74,7 +74,11 @@ export class MetricsRegistry {
     for (const [metric, of] of series) this.register(metric, () => of(stats()));
   }
 
-  /** Lets several series share one reading. @returns a function that calls `collect` once for each `text()`, however often it is called */
+  /**
+   * Lets several series share one reading.
+   *
+   * @returns a function that calls `collect` once for each `text()`, however often it is called
+   */
   readOnce<Stats>(collect: () => Stats): () => Stats {
     let last: { readonly collection: number; readonly stats: Stats } | undefined;
     return () => {
@@ -86,7 +90,8 @@ export class MetricsRegistry {
   /**
    * All series in Prometheus' text format (version 0.0.4), by name and labels.
    *
-   * @param relabel - returns the labels to write for those of a series, or undefined to leave it out. Called once for each series
+   * @param relabel - returns the labels to write for those of a series, or undefined to leave it out. Called once for
+   * each series
    */
   text(relabel: (labels: Labels) => Labels | undefined = (labels) => labels): string {
     this.#collections++;

@@ -7,7 +7,11 @@ export interface NodePart {
   readonly group: string;
   isReady(): boolean;
   whenReady(wait: Wait): Promise<void>;
-  /** Lets the calls in flight finish before the groups close. It must end, and never reject. @param signal - ends the wait early */
+  /**
+   * Lets the calls in flight finish before the groups close. It must end, and never reject.
+   *
+   * @param signal - ends the wait early
+   */
   drain(signal: AbortSignal): Promise<void>;
 }
 
@@ -22,7 +26,10 @@ export interface NodeInternals {
   delayReady(work: Promise<void>): void;
   /** @returns a function that removes the part */
   addPart(part: NodePart): () => void;
-  /** The groups that can come online only once more nodes run a release that joins them: they have never formed, or most voters run without them. */
+  /**
+   * The groups that can come online only once more nodes run a release that joins them: they have never formed, or most
+   * voters run without them.
+   */
   undeployedGroups(): readonly string[];
   /** Whether the node is an observer that this group rejects as too old. */
   isOutdatedIn(group: string): boolean;

@@ -4,7 +4,8 @@ import type { Logger, MosaikError } from "../env/index.ts";
 const FAILURES_MAX = 3;
 
 /**
- * Returns a listener for failed attempts to listen on the workers' shared address. It warns once, unless a node of this network answers there.
+ * Returns a listener for failed attempts to listen on the workers' shared address. It warns once, unless a node of this
+ * network answers there.
  *
  * @param dial - connects to the shared address
  */

@@ -36,7 +36,10 @@ interface ClosingNode {
   readonly unlockDataDirectory: () => Promise<void>;
 }
 
-/** An application that wants a longer grace period closes its workers or servers before the network, which counts as draining too. */
+/**
+ * An application that wants a longer grace period closes its workers or servers before the network, which counts as
+ * draining too.
+ */
 export function workOf(collections: CollectionsRegistry, services: ServiceRegistry): "none" | "running" | "draining" {
   if (collections.hasClosingWorker || services.hasClosingServer) return "draining";
   return collections.hasQueueTasks || services.hasServers || collections.hasLocks ? "running" : "none";
@@ -71,7 +74,8 @@ export function closeNode(node: ClosingNode, signal: AbortSignal): Promise<void>
         endpoint.close(),
         node.scope.close(mosaikError("closed", "the network is closed")),
       ]);
-      // A write to a store may be in flight until the store is closed. A group that gave up on the disk has waited already.
+      // A write to a store may be in flight until the store is closed. A group that gave up on the disk has waited
+      // already.
       const { releasing } = groups;
       const unlocked = Promise.resolve(releasing).then(node.unlockDataDirectory);
       await endsWithin(env, releasing === undefined ? SHUTDOWN.unlock.diskMs : 0, unlocked, timeUp);
@@ -79,7 +83,10 @@ export function closeNode(node: ClosingNode, signal: AbortSignal): Promise<void>
   });
 }
 
-/** Stops taking jobs and calls. The running ones finish together, because each may depend on the other. Undefined if the node has no work. */
+/**
+ * Stops taking jobs and calls. The running ones finish together, because each may depend on the other. Undefined if the
+ * node has no work.
+ */
 function drainWork(node: ClosingNode, signal: AbortSignal): Promise<unknown> | undefined {
   const { env, deadline, groups, collections, services, parts, successors } = node;
   const hasHandlers = collections.hasQueueTasks || services.hasServers;
@@ -103,7 +110,10 @@ function abortWork({ collections, services }: ClosingNode): void {
   services.giveUp();
 }
 
-/** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
+/**
+ * True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it
+ * is killed.
+ */
 function isVoterWithoutSuccessor(groups: GroupRegistry): boolean {
   const joined = groups.members.filter(({ member }) => member.raftNode?.role === "voter");
   const hasSuccessor = joined.some(({ member: { connections, raftNode } }) =>

@@ -5,8 +5,9 @@ import { type NodeSettings, wrongSetting } from "../settings/index.ts";
 import { type CheckedOptions, listensOnLoopback } from "./options.ts";
 
 /**
- * The `expect` of a node from `Network.fromEnv` that joins without one. Without MOSAIK_EXPECT, only a node that clearly runs alone gets 1, because
- * each node of a cluster would otherwise form its own group. Errors wait for the `join`, because an application that passes `expect` needs neither.
+ * The `expect` of a node from `Network.fromEnv` that joins without one. Without MOSAIK_EXPECT, only a node that clearly
+ * runs alone gets 1, because each node of a cluster would otherwise form its own group. Errors wait for the `join`,
+ * because an application that passes `expect` needs neither.
  */
 export function defaultExpectOf(settings: NodeSettings, options: CheckedOptions): DefaultExpect {
   const text = settings.given("MOSAIK_EXPECT")?.text;

@@ -31,7 +31,9 @@ export class LiveOptionUpdates {
   readonly #init: LiveOptionUpdatesInit;
   readonly #renewal: TicketRenewal;
   #require: CheckedOptions["require"];
-  /** Resolves when the latest update that waits for its tickets is applied, or has failed. Undefined if there is none. */
+  /**
+   * Resolves when the latest update that waits for its tickets is applied, or has failed. Undefined if there is none.
+   */
   #waiting: Promise<unknown> | undefined;
   #isClosed = false;
 
@@ -75,7 +77,11 @@ export class LiveOptionUpdates {
     return this.#renewal.close();
   }
 
-  /** Everything that can fail comes first. @returns `evaluated`, which resolves when the rules have been evaluated */
+  /**
+   * Everything that can fail comes first.
+   *
+   * @returns `evaluated`, which resolves when the rules have been evaluated
+   */
   #applyUpdate(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly evaluated: Promise<void> } {
     const { endpoint, discovery, options } = this.#init;
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");

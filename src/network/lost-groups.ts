@@ -16,18 +16,26 @@ interface LostGroup {
 }
 
 /**
- * Reports `group-lost` for each group whose last member became unreachable without a departure, because no member is left to report that outage.
+ * Reports `group-lost` for each group whose last member became unreachable without a departure, because no member is
+ * left to report that outage.
  *
- * Discovery has only the ids of groups. A node that knows the name is a member or an observer, and has its own problem for the outage.
+ * Discovery has only the ids of groups. A node that knows the name is a member or an observer, and has its own problem
+ * for the outage.
  */
 export class LostGroups {
   readonly #clock: Clock;
   readonly #discovery: DiscoveryService;
   readonly #problems: ProblemReporter;
   readonly #lost = new Map<UniqueId, LostGroup>();
-  /** The advertised ids, the most recent last. Without `passiveGroups`, only a group's own id identifies the one that its observers advertise. */
+  /**
+   * The advertised ids, the most recent last. Without `passiveGroups`, only a group's own id identifies the one that
+   * its observers advertise.
+   */
   readonly #seen = new Map<UniqueId, { readonly observers: UniqueId }>();
-  /** The unreachable peers of the previous check. Each failure counts once, because the group may have shut down gracefully since. */
+  /**
+   * The unreachable peers of the previous check. Each failure counts once, because the group may have shut down
+   * gracefully since.
+   */
   #counted: ReadonlySet<PeerId> = new Set();
   /** The peers that discovery has dropped as unreachable since the previous check. */
   readonly #dropped: PeerEntry[] = [];
@@ -42,7 +50,10 @@ export class LostGroups {
     directory.onSelfChange(() => this.#recordGroupsOf(directory.self));
   }
 
-  /** Called once per second. Without this, a script that is killed while it waits for a mistyped group would look like that group's last member. */
+  /**
+   * Called once per second. Without this, a script that is killed while it waits for a mistyped group would look like
+   * that group's last member.
+   */
   advertisePassiveGroups(members: readonly JoinedMember[]): void {
     const active = new Set(members.filter(({ member }) => member.incarnation !== undefined).map(({ id }) => id));
     // An observer advertises a different id, so it is never active.
@@ -76,7 +87,10 @@ export class LostGroups {
     }
   }
 
-  /** The ids that are not reported: groups with a reachable member, groups that this node is in or observes, and the ids of observers. */
+  /**
+   * The ids that are not reported: groups with a reachable member, groups that this node is in or observes, and the ids
+   * of observers.
+   */
   #exemptIds(): ReadonlySet<UniqueId> {
     const { directory } = this.#discovery;
     const own = new Set(directory.self.groups);

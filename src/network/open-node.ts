@@ -60,7 +60,11 @@ export async function openNode(env: Env, name: string, options: CheckedOptions):
   return node;
 }
 
-/** Releases the world if the port is taken. @throws `address-in-use`, `bad-option` */
+/**
+ * Releases the world if the port is taken.
+ *
+ * @throws `address-in-use`, `bad-option`
+ */
 async function checkPort({ env, identity, close }: World, listen: string): Promise<void> {
   const transport = tlsTransport({ env, identity, listen });
   try {

@@ -5,7 +5,10 @@ import { parseAddress } from "../transport/index.ts";
 import type { CheckedOptions } from "./options.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
-/** `network.close()` may take this long without work to drain, and a worker needs a similar time to start and copy the state on a busy host. */
+/**
+ * `network.close()` may take this long without work to drain, and a worker needs a similar time to start and copy the
+ * state on a busy host.
+ */
 const SAFE_TIMEOUT_MS = 10_000;
 const SUCCESSOR_POLL_MS = 100;
 
@@ -59,8 +62,9 @@ export function warnOfPm2Settings({ workers, dataDir, logger }: CheckedOptions):
 }
 
 /**
- * Keeps the last voter of an in-memory group open while another worker is running, until that one can take over. Without `wait_ready`, pm2 stops a
- * worker as soon as its successor's HTTP server listens, which is usually before the successor has joined any group.
+ * Keeps the last voter of an in-memory group open while another worker is running, until that one can take over.
+ * Without `wait_ready`, pm2 stops a worker as soon as its successor's HTTP server listens, which is usually before the
+ * successor has joined any group.
  */
 export async function waitForSuccessor(env: Env, others: readonly string[], isLast: () => boolean): Promise<void> {
   const endUs = env.clock.monotonicUs() + SHUTDOWN.drain.successorMs * 1_000;
@@ -87,8 +91,8 @@ let isExiting = false;
 let shutdownTimer: Timer | undefined;
 
 /**
- * Closes the node before a signal that the application does not handle ends the process. pm2 stops two workers at a time, and an in-memory group of three
- * survives that only if they give up their votes first.
+ * Closes the node before a signal that the application does not handle ends the process. pm2 stops two workers at a
+ * time, and an in-memory group of three survives that only if they give up their votes first.
  */
 export function closeBeforeExit(node: { close(): Promise<void>; readonly closed: Promise<unknown> }): void {
   if (open.size === 0) for (const signal of SIGNALS) process.prependListener(signal, onSignal);
@@ -107,9 +111,10 @@ function stopListening(): void {
 }
 
 /**
- * With `shutdown_with_message`, which Windows needs, pm2 sends a message instead of SIGINT. Another listener may be the application's shutdown, but pm2
- * adds listeners too. One that names the message is the application's, which gets the whole timeout. With any other, the message counts as SIGINT only
- * if a node is still open when that timeout approaches.
+ * With `shutdown_with_message`, which Windows needs, pm2 sends a message instead of SIGINT. Another listener may be the
+ * application's shutdown, but pm2 adds listeners too. One that names the message is the application's, which gets the
+ * whole timeout. With any other, the message counts as SIGINT only if a node is still open when that timeout
+ * approaches.
  */
 function onMessage(message: unknown): void {
   if (message !== "shutdown") return;
@@ -120,10 +125,13 @@ function onMessage(message: unknown): void {
   shutdownTimer = realEnv().after(delayMs, () => process.emit("SIGINT", "SIGINT"));
 }
 
-/** Stays registered while the nodes close, because `signal-exit` ends the process as soon as it is the only listener. */
+/**
+ * Stays registered while the nodes close, because `signal-exit` ends the process as soon as it is the only listener.
+ */
 function onSignal(signal: NodeJS.Signals): void {
   shutdownTimer?.cancel();
-  // The application decides when to exit, or a second signal insists. A listener that acts only when it is the last one must not count this one.
+  // The application decides when to exit, or a second signal insists. A listener that acts only when it is the last one
+  // must not count this one.
   if (isExiting || process.listenerCount(signal) > 1 + signalExitListeners()) {
     process.off(signal, onSignal);
     if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
@@ -138,7 +146,10 @@ function onSignal(signal: NodeJS.Signals): void {
   });
 }
 
-/** Many packages load `signal-exit`, whose listeners do not mean that the application handles a signal. Versions 3 and 4 each publish a count. */
+/**
+ * Many packages load `signal-exit`, whose listeners do not mean that the application handles a signal. Versions 3 and 4
+ * each publish a count.
+ */
 function signalExitListeners(): number {
   const emitters: ({ count?: number } | undefined)[] = [
     Reflect.get(process, "__signal_exit_emitter__"),

@@ -12,7 +12,10 @@ export interface SmallFile {
 
 /** How often the latest contacts are written. */
 const WRITE_EVERY_MS = 60_000;
-/** How often a node with peers checks whether it is alone. If so, it dials the known voters immediately, and then with back-off. */
+/**
+ * How often a node with peers checks whether it is alone. If so, it dials the known voters immediately, and then with
+ * back-off.
+ */
 const CHECK_MS = { firstMs: 5_000, maxMs: 30_000 };
 const DIAL_MS = { firstMs: 500, maxMs: 30_000 };
 /** The number of voters to dial, those with the latest contact first. One that answers is enough to find the others. */

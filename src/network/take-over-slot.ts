@@ -5,10 +5,12 @@ import { pm2Worker } from "./process-manager-support.ts";
 const RETRY_MS = 100;
 
 /**
- * Starts a node in the first slot whose port and directory are free. If none is, waits for a predecessor to release one.
+ * Starts a node in the first slot whose port and directory are free. If none is, waits for a predecessor to release
+ * one.
  *
  * @param slots - called for each round. A node without `workers` has one
- * @param start - releases everything if it fails. `mayBeTaken` is false only for the first attempt of a node without `workers`
+ * @param start - releases everything if it fails. `mayBeTaken` is false only for the first attempt of a node without
+ * `workers`
  * @throws `address-in-use` or `data-dir-locked` after `takeoverTimeoutMs`; other errors of `start` immediately
  */
 export async function takeOver<T>(

@@ -1,11 +1,13 @@
 /**
  * Gives the identical workers of pm2 or `node:cluster` a port and a directory each.
  *
- * A worker takes the first free *slot*: slot n has the port of `listen` plus 1 + n, and the directory `worker-n`. Any one worker also answers on the
- * port of `listen` itself, so other hosts and the CLI need not know which slots are taken.
+ * A worker takes the first free *slot*: slot n has the port of `listen` plus 1 + n, and the directory `worker-n`. Any
+ * one worker also answers on the port of `listen` itself, so other hosts and the CLI need not know which slots are
+ * taken.
  *
- * A reload starts a new worker before it stops the old one. On disk, the new worker must wait for the old one's directory, because the vote is stored
- * there. In memory there are spare slots, so that the new worker can copy the state while the old one still runs.
+ * A reload starts a new worker before it stops the old one. On disk, the new worker must wait for the old one's
+ * directory, because the vote is stored there. In memory there are spare slots, so that the new worker can copy the
+ * state while the old one still runs.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { utimes, writeFile } from "node:fs/promises";
@@ -17,14 +19,22 @@ import type { CheckedOptions, CheckedUpdate } from "./options.ts";
 import { type Pm2Worker, pm2Worker } from "./process-manager-support.ts";
 
 const PORT_MAX = 65_535;
-/** `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot continues up to this limit. */
+/**
+ * `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot continues up to this
+ * limit.
+ */
 const SLOTS_MAX = 256;
-/** A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was last in use. Since 0.3.0. */
+/**
+ * A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was
+ * last in use. Since 0.3.0.
+ */
 const LAST_USED = "last-used";
 const TOUCH_EVERY_MS = 1_000;
 /** pm2 reuses ids, so the id in a folder that was last used this much earlier than another one means nothing. */
 const STALE_MS = 30_000;
-/** A backup that has waited this long while other folders were in use was forgotten, and must not replace their data. */
+/**
+ * A backup that has waited this long while other folders were in use was forgotten, and must not replace their data.
+ */
 const FORGOTTEN_MS = 10 * 60_000;
 
 interface Folder {
@@ -35,7 +45,11 @@ interface Folder {
   readonly backupMs: number | undefined;
 }
 
-/** The options of each slot that this process may take now, in order of preference. @throws `bad-option` */
+/**
+ * The options of each slot that this process may take now, in order of preference.
+ *
+ * @throws `bad-option`
+ */
 export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
   const { workers, dataDir, listen } = options;
   const folders = dataDir === undefined ? [] : foldersIn(dataDir);
@@ -60,7 +74,10 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
   }
 }
 
-/** Prefers a folder with a backup to restore, and then those that were in use last, because older ones may have lost their votes. */
+/**
+ * Prefers a folder with a backup to restore, and then those that were in use last, because older ones may have lost
+ * their votes.
+ */
 function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
   const lastUsedMs = folders[0]?.usedMs ?? 0;
   const restoring = folders
@@ -121,7 +138,11 @@ function orElse<T>(read: () => T, fallback: T): T {
   }
 }
 
-/** Keeps a node from starting empty next to the real data. @throws `bad-option` */
+/**
+ * Keeps a node from starting empty next to the real data.
+ *
+ * @throws `bad-option`
+ */
 function checkLayout(dataDir: string, workers: number | undefined, folders: readonly Folder[]): void {
   const isSingle = existsSync(join(dataDir, "identity"));
   const used = folders
@@ -160,7 +181,11 @@ export async function markInUse(scope: Scope, folder: string, wallMs: () => numb
   });
 }
 
-/** Adapts `advertise` and `bootstrap`, which are the same for all workers, to one slot. @throws `bad-option` */
+/**
+ * Adapts `advertise` and `bootstrap`, which are the same for all workers, to one slot.
+ *
+ * @throws `bad-option`
+ */
 export function inSlot<T extends CheckedUpdate>(slot: CheckedOptions["slot"], options: T): T {
   if (slot === undefined) return options;
   return {

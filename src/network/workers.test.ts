@@ -21,7 +21,10 @@ afterEach(() => {
 const create = (options: NetworkOptions) => Network.create("workers", { logger: false, ...options });
 const listenOn = async (ports: number) => `127.0.0.1:${await freePortRange(ports)}`;
 
-/** Starts a worker with the variables that pm2 sets. All workers have the same NODE_APP_INSTANCE, as after `--update-env` in a deploy hook. */
+/**
+ * Starts a worker with the variables that pm2 sets. All workers have the same NODE_APP_INSTANCE, as after
+ * `--update-env` in a deploy hook.
+ */
 function underPm2(id: number, options: NetworkOptions, more: Record<string, string> = {}): Promise<Network> {
   const pm2 = { exec_mode: "cluster_mode", pm_id: `${id}`, restart_time: "0", NODE_APP_INSTANCE: "0" };
   process.env = { ...variables, ...pm2, ...more };

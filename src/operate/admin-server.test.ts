@@ -62,7 +62,11 @@ describe("the socket of a data directory", () => {
     await once(socket, "connect");
     return socket;
   };
-  /** Sends bytes as they are. @returns what came back until the end */
+  /**
+   * Sends bytes as they are.
+   *
+   * @returns what came back until the end
+   */
   const send = async (text: string): Promise<string> => {
     const socket = await dial();
     socket.on("error", () => {});

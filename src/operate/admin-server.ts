@@ -163,7 +163,11 @@ export class AdminServer {
     });
   }
 
-  /** Never rejects. @param line - undefined if the node answers others, and this one has to come back */
+  /**
+   * Never rejects.
+   *
+   * @param line - undefined if the node answers others, and this one has to come back
+   */
   async #answerRequest(socket: Socket, line: string | undefined, signal: AbortSignal): Promise<void> {
     const { idleMs = LIMITS.operatorIdleMs, logger } = this.#options;
     let end: string;
@@ -218,7 +222,11 @@ export class AdminServer {
   }
 }
 
-/** Creates an owner-only directory. @throws if a different user owns it; errors of the file system */
+/**
+ * Creates an owner-only directory.
+ *
+ * @throws if a different user owns it; errors of the file system
+ */
 function prepareFolder(folder: string): void {
   try {
     mkdirSync(folder, { mode: 0o700 });

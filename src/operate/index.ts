@@ -1,8 +1,9 @@
 /**
  * Administers a node from its own host, through a socket in its data directory.
  *
- * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `AdminServer` listens in the node, and `askNode` connects from
- * a different process. `messages.ts` defines the protocol, and `perform-task.ts` runs the tasks.
+ * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `AdminServer`
+ * listens in the node, and `askNode` connects from a different process. `messages.ts` defines the protocol, and
+ * `perform-task.ts` runs the tasks.
  */
 export type { CheckedBackup } from "../groups/index.ts";
 export { askNode } from "./admin-client.ts";

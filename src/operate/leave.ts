@@ -20,7 +20,10 @@ export interface GroupDeparture {
 export interface LeavePlan {
   readonly network: string;
   readonly groups: readonly GroupDeparture[];
-  /** Since 0.10.0. The ids of the groups that the node has on disk but has not joined, and so cannot leave. Missing if there are none. */
+  /**
+   * Since 0.10.0. The ids of the groups that the node has on disk but has not joined, and so cannot leave. Missing if
+   * there are none.
+   */
   readonly unjoinedStores?: readonly string[];
 }
 
@@ -72,7 +75,10 @@ function assertAllowed({ groups }: LeavePlan): void {
     throw new OperatorError("refused", `cannot leave group \`${refused.group}\`, because ${refused.refusal}`);
 }
 
-/** Runs `work` once the workers of all groups have stopped, because a running job may use any other group, such as a database. */
+/**
+ * Runs `work` once the workers of all groups have stopped, because a running job may use any other group, such as a
+ * database.
+ */
 async function withoutWorkers<T>(
   members: readonly JoinedMember[],
   signal: AbortSignal,
@@ -90,7 +96,10 @@ async function withoutWorkers<T>(
   return Promise.all(members.map(suspend)).then(work).finally(resume);
 }
 
-/** Explains why leaving could lose data or stop the group. This is stricter than `group.leave()`, because an operator may be on the wrong host. */
+/**
+ * Explains why leaving could lose data or stop the group. This is stricter than `group.leave()`, because an operator
+ * may be on the wrong host.
+ */
 function refusalOf({ member }: JoinedMember, others: readonly VoterReport[]): string | undefined {
   if (!member.isOnline) return "it is not online on this node, which may have the only copy: see `mosaik status`";
   const own = member.status();

@@ -1,8 +1,9 @@
 import { LIMITS, type Outcome } from "../env/index.ts";
 import { DecodeError } from "../wire/index.ts";
 
-// The operator protocol: one request and one response per connection, as lines of JSON. In a response, `{"bytes": 5}` precedes that many raw bytes. The last line is
-// `{"done": ...}` or `{"error": ...}`: without it, the response is incomplete.
+// The operator protocol: one request and one response per connection, as lines of JSON. In a response, `{"bytes": 5}`
+// precedes that many raw bytes. The last line is `{"done": ...}` or `{"error": ...}`: without it, the response is
+// incomplete.
 
 const VERSION = 1;
 const TASKS = [

@@ -31,7 +31,11 @@ export interface OperatedNode extends Voters {
   };
 }
 
-/** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
+/**
+ * Does what an operator asks. Yields the bytes of the answer, and returns its result.
+ *
+ * @throws OperatorError, MosaikError
+ */
 export async function* performTask(
   node: OperatedNode,
   request: OperatorRequest,
@@ -67,7 +71,10 @@ export async function* performTask(
   }
 }
 
-/** A group that closes meanwhile can fail a step in many ways, so all of them become `no-group`, as if it had closed a moment earlier. */
+/**
+ * A group that closes meanwhile can fail a step in many ways, so all of them become `no-group`, as if it had closed a
+ * moment earlier.
+ */
 async function* performBackupStep(
   node: OperatedNode,
   joined: JoinedMember,

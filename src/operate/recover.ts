@@ -48,7 +48,11 @@ export async function recover(
   return { group: name, position: member.raftNode?.replica.origins.at(-1)?.position ?? member.position };
 }
 
-/** Runs a step of `mosaik recover` for a client that has reached this node over the network, and is authorized. @throws as `recover` */
+/**
+ * Runs a step of `mosaik recover` for a client that has reached this node over the network, and is authorized.
+ *
+ * @throws as `recover`
+ */
 export async function performRemoteRecovery(
   node: Voters & { readonly logger: Logger },
   joined: JoinedMember,

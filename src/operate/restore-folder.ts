@@ -15,7 +15,10 @@ const MISSING = new Set<unknown>(["ENOENT", "ENOTDIR"]);
 /** When a file was last written. Only that tells two SQLite files of the same size apart, short of reading them. */
 type ModifiedMs = (path: string) => Promise<number>;
 
-/** The backups that `mosaik restore` puts into a data directory, one per group. A backup is restored when its group next forms. */
+/**
+ * The backups that `mosaik restore` puts into a data directory, one per group. A backup is restored when its group next
+ * forms.
+ */
 export class RestoreFolder implements PendingRestores {
   readonly path: string;
   readonly #files: FileSystem;
@@ -75,7 +78,11 @@ export function isPendingBackup(name: string): boolean {
   return !/\.(refused|part|check)$/.test(name);
 }
 
-/** Reads a file piece by piece. @throws errors of the file system; RangeError for more bytes than a state can have */
+/**
+ * Reads a file piece by piece.
+ *
+ * @throws errors of the file system; RangeError for more bytes than a state can have
+ */
 export async function* readPieces(files: FileSystem, path: string): AsyncGenerator<Uint8Array, void, void> {
   const file = await files.open(path, "read");
   try {
@@ -106,8 +113,8 @@ async function versionOf(files: FileSystem, path: string, modifiedMs: ModifiedMs
 }
 
 /**
- * Encodes a group name as a file name. Only lower-case letters, digits, `-` and `_` are kept, because some file systems are case-insensitive. All
- * other bytes become `%` and two digits. A name that gets too long is replaced by its hash.
+ * Encodes a group name as a file name. Only lower-case letters, digits, `-` and `_` are kept, because some file systems
+ * are case-insensitive. All other bytes become `%` and two digits. A name that gets too long is replaced by its hash.
  *
  * @internal
  */

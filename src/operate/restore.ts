@@ -16,7 +16,11 @@ export interface FoundGroup {
   readonly isDatabase?: boolean | undefined;
 }
 
-/** Reports what this node knows about a group, joined or not. @throws `not-allowed` if it has joined but may not vote */
+/**
+ * Reports what this node knows about a group, joined or not.
+ *
+ * @throws `not-allowed` if it has joined but may not vote
+ */
 export function findForRestore({ groups, networkId }: OperatedNode, name: string): FoundGroup {
   const joined = groups.members.find((one) => one.name === name);
   joined?.member.roles.assertOwn("vote", `restore group \`${name}\``);
@@ -49,7 +53,12 @@ export async function checkBackup(pieces: AsyncIterable<Uint8Array>, signal: Abo
   }
 }
 
-/** Rejects a SQLite file for an ordinary group, and the reverse. Without a running node, the group reports that when it starts. @throws OperatorError */
+/**
+ * Rejects a SQLite file for an ordinary group, and the reverse. Without a running node, the group reports that when it
+ * starts.
+ *
+ * @throws OperatorError
+ */
 export function checkKind(group: string, { isDatabase: isSqlite }: CheckedBackup, found: FoundGroup | undefined): void {
   if (found?.isDatabase === undefined || found.isDatabase === (isSqlite === true)) return;
   const text = isSqlite

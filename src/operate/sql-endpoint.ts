@@ -1,4 +1,7 @@
-/** How the operator socket and the gateway reach a database without importing SQLite: it answers the requests of libsql's HTTP protocol. */
+/**
+ * How the operator socket and the gateway reach a database without importing SQLite: it answers the requests of
+ * libsql's HTTP protocol.
+ */
 import type { Env, Logger } from "../env/index.ts";
 
 export interface SqlRequest {
@@ -9,7 +12,10 @@ export interface SqlRequest {
   /** Only the same caller can continue a connection. */
   readonly caller: string;
   readonly isReadOnly: boolean;
-  /** Aborts once the reply can no longer be delivered. A gateway creates it on first use, so read it only when it is needed. */
+  /**
+   * Aborts once the reply can no longer be delivered. A gateway creates it on first use, so read it only when it is
+   * needed.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -27,11 +33,18 @@ export interface SqlEndpoint {
   serve(request: SqlRequest): Promise<SqlResponse>;
 }
 
-/** Global symbols, because a reloaded module may open the database again. The first is a property of the result of `libsqlOf`. */
+/**
+ * Global symbols, because a reloaded module may open the database again. The first is a property of the result of
+ * `libsqlOf`.
+ */
 export const SQL_ENDPOINT = Symbol.for("mosaik.sql-endpoint/1");
 const OF_HANDLES = Symbol.for("mosaik.sql-endpoints/1");
 
-/** Lets operators use a handle of this member. @returns a function that ends that */
+/**
+ * Lets operators use a handle of this member.
+ *
+ * @returns a function that ends that
+ */
 export function serveSqlTo(member: object, endpoint: SqlEndpoint): () => void {
   if (!Reflect.has(member, OF_HANDLES)) Object.defineProperty(member, OF_HANDLES, { value: new Set() });
   const endpoints: Set<SqlEndpoint> = Reflect.get(member, OF_HANDLES);

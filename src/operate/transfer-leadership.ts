@@ -36,7 +36,11 @@ export async function lead(
   return { group: name, leader: reportVoters(node, joined).find(({ id }) => id === member.leader) };
 }
 
-/** Rejects a transfer that the leader would silently ignore. @throws OperatorError */
+/**
+ * Rejects a transfer that the leader would silently ignore.
+ *
+ * @throws OperatorError
+ */
 function checkTarget(
   { name, member }: JoinedMember,
   voters: readonly VoterReport[],

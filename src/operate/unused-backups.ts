@@ -5,8 +5,8 @@ import type { GroupRegistry, PendingRestores } from "../groups/index.ts";
 const CHECK_EVERY_MS = 10_000;
 
 /**
- * Reports each backup whose group this node has not joined, because that group starts empty on the nodes that do join it.
- * Resolves once there is none: `mosaik restore --all` adds backups only while the node is stopped.
+ * Reports each backup whose group this node has not joined, because that group starts empty on the nodes that do join
+ * it. Resolves once there is none: `mosaik restore --all` adds backups only while the node is stopped.
  */
 export async function reportUnusedBackups(
   scope: Scope,

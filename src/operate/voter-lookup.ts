@@ -57,7 +57,11 @@ export function nameOf({ id, name, label }: Pick<VoterReport, "id" | "name" | "l
   return label ?? (name || id.slice(0, 10));
 }
 
-/** Finds a voter by its name or label, its address, or the beginning of its id. @throws OperatorError */
+/**
+ * Finds a voter by its name or label, its address, or the beginning of its id.
+ *
+ * @throws OperatorError
+ */
 export function findVoter(voters: readonly VoterReport[], text: string): VoterReport {
   const isMeant = ({ id, name, address }: VoterReport): boolean =>
     isLabelOf({ id, name, address }, text) || address === text || (text.length >= ID_DIGITS_MIN && id.startsWith(text));

@@ -1,12 +1,17 @@
 /**
- * One heartbeat between two nodes, which replaces the heartbeats of all their hibernating groups. It is pure, and `test/sim/model` explores it.
+ * One heartbeat between two nodes, which replaces the heartbeats of all their hibernating groups. It is pure, and
+ * `test/sim/model` explores it.
  *
- * A *seat* is an agreement between a leader and one follower: neither will take a Raft step without ending the seat first. Each beat repeats all changes to
- * the seats that the peer has not acknowledged. So a beat is complete in itself, however many others are lost or overtaken, and it means "every seat that I
- * have not ended still stands". For a follower that is a heartbeat. For a leader it is a reply to the beat that it echoes.
+ * A *seat* is an agreement between a leader and one follower: neither will take a Raft step without ending the seat
+ * first. Each beat repeats all changes to the seats that the peer has not acknowledged. So a beat is complete in
+ * itself, however many others are lost or overtaken, and it means "every seat that I have not ended still stands". For
+ * a follower that is a heartbeat. For a leader it is a reply to the beat that it echoes.
  */
 
-/** A change to a seat. `release` comes from its leader, and `leave` from its follower, which also declines an offer that way. */
+/**
+ * A change to a seat. `release` comes from its leader, and `leave` from its follower, which also declines an offer that
+ * way.
+ */
 export type SeatChange<Offer> = {
   /** The number of the first beat that carried this change. */
   readonly since: number;
@@ -75,7 +80,11 @@ export class HibernationHeartbeat<Offer, Holder> {
     return led.size + followed.size + changes.length > 0;
   }
 
-  /** Offers a seat to the peer with the next beat. @returns its number */
+  /**
+   * Offers a seat to the peer with the next beat.
+   *
+   * @returns its number
+   */
   offer(offer: Offer, holder: Holder): number {
     const session = this.#session;
     const seat = ++session.lastSeat;
@@ -97,7 +106,10 @@ export class HibernationHeartbeat<Offer, Holder> {
     if (followed.delete(seat)) changes.push({ type: "leave", since: sent + 1, seat });
   }
 
-  /** A time at or after which the follower of this seat was still in the offered term. `-Infinity` until it has taken the seat. */
+  /**
+   * A time at or after which the follower of this seat was still in the offered term. `-Infinity` until it has taken
+   * the seat.
+   */
   confirmedMs(seat: number): number {
     const { led, echoed } = this.#session;
     return echoed.number >= (led.get(seat)?.since ?? Number.POSITIVE_INFINITY) ? echoed.ms : NEVER;
@@ -111,7 +123,11 @@ export class HibernationHeartbeat<Offer, Holder> {
     return { from: session.id, to: session.peer, number, echo: session.received, changes: [...session.changes] };
   }
 
-  /** Beats may be lost, duplicated, delayed or reordered. @returns false if this one was ignored */
+  /**
+   * Beats may be lost, duplicated, delayed or reordered.
+   *
+   * @returns false if this one was ignored
+   */
   onBeat(beat: Beat<Offer>, nowMs: number): boolean {
     const { id, peer } = this.#session;
     const isNewPeer = peer !== 0 && beat.from !== peer;

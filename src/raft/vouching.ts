@@ -1,6 +1,7 @@
 /**
- * With two or three voters, the leader and any one follower are a quorum. The leader *vouches* for entries that it has stored, and a follower that has
- * stored them too commits them without waiting for a notice. `docs/internals/raft.md` explains why that is safe.
+ * With two or three voters, the leader and any one follower are a quorum. The leader *vouches* for entries that it has
+ * stored, and a follower that has stored them too commits them without waiting for a notice. `docs/internals/raft.md`
+ * explains why that is safe.
  */
 import type { Core } from "./core.ts";
 import { majority } from "./quorum.ts";
@@ -12,7 +13,10 @@ export function mayVouch({ options, isVoter, voters, configuration, commit, log,
   return configuration.index <= commit && log.termAt(commit) === term;
 }
 
-/** The leader's last entry that lacks only a follower's disk to be committed, or 0. It follows a committed entry of this term, so it has this term too. */
+/**
+ * The leader's last entry that lacks only a follower's disk to be committed, or 0. It follows a committed entry of this
+ * term, so it has this term too.
+ */
 export function lastVouchable(core: Core): Index {
   const stored = core.durability.durableIndex;
   if (stored <= core.commit || !mayVouch(core)) return 0;
@@ -30,7 +34,10 @@ interface Vouch {
   opening: string | undefined;
 }
 
-/** What a leader has vouched for in its term, and so what followers may have acknowledged without its knowledge. It includes removed voters. */
+/**
+ * What a leader has vouched for in its term, and so what followers may have acknowledged without its knowledge. It
+ * includes removed voters.
+ */
 export class SentVouches {
   readonly #followers = new Map<MemberId, Vouch>();
   #last: Index = 0;
@@ -56,7 +63,10 @@ export class SentVouches {
     vouch.stored = Math.max(vouch.stored, index);
   }
 
-  /** An older version may reply with less than it has stored. After any restart the store may be an older copy, and nothing would reveal that. */
+  /**
+   * An older version may reply with less than it has stored. After any restart the store may be an older copy, and
+   * nothing would reveal that.
+   */
   onLinkOpened(member: MemberId, { selfCommit, opening }: LinkedPeer): void {
     if (selfCommit === undefined || opening !== this.#followers.get(member)?.opening) this.assumeCommitted(member);
   }
@@ -93,8 +103,9 @@ export class ReceivedVouches {
   }
 
   /**
-   * The lowest index that an accepting reply may have, even to a probe from further back, because strong reads conclude from a reply that nothing later
-   * was committed here. It depends only on the log, so it holds after a restart. A log that ends in this term matches the leader's.
+   * The lowest index that an accepting reply may have, even to a probe from further back, because strong reads conclude
+   * from a reply that nothing later was committed here. It depends only on the log, so it holds after a restart. A log
+   * that ends in this term matches the leader's.
    */
   get replyIndexMin(): Index {
     const { options, log, term, durability } = this.#core;
@@ -108,7 +119,10 @@ export class ReceivedVouches {
     this.#term = term;
   }
 
-  /** Counts the leader's disk and this member's, as the leader will once it has the reply. As there, only an entry of this term counts. */
+  /**
+   * Counts the leader's disk and this member's, as the leader will once it has the reply. As there, only an entry of
+   * this term counts.
+   */
   commitStored(): void {
     if (!this.awaitsDisk) return;
     const core = this.#core;

@@ -80,7 +80,8 @@ export class CircuitProvider implements CircuitSource {
     // The peer's newest entry may not have arrived yet. Most networks have few relays, so it probably uses ours.
     const named = this.#directory.get(peer)?.relays ?? self.relays ?? [];
     const others = named.filter((relay) => relay !== self.id && relay !== peer);
-    // Entries sort their relays by id. Half of all pairs start from the other end, so that the lowest id does not carry most circuits.
+    // Entries sort their relays by id. Half of all pairs start from the other end, so that the lowest id does not carry
+    // most circuits.
     if (Number.parseInt(self.id.slice(-1), 16) % 2 === Number.parseInt(peer.slice(-1), 16) % 2) others.reverse();
     return [
       ...(this.server?.isLinked(peer) === true ? [self.id] : []),

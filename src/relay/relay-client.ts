@@ -80,7 +80,10 @@ export class RelayClient {
     return this.#findCandidate(relay)?.link !== undefined;
   }
 
-  /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
+  /**
+   * @param signal - must have a deadline
+   * @throws DialError; the reason of `signal`
+   */
   async request(relay: PeerId, target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
     const candidate = this.#findCandidate(relay);
     if (candidate === undefined) throw new DialError("unreachable", "the relay is not in the network");

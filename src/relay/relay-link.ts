@@ -50,7 +50,10 @@ export class RelayLink implements ConnectedRelay {
     });
   }
 
-  /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
+  /**
+   * @param signal - must have a deadline
+   * @throws DialError; the reason of `signal`
+   */
   request(target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
     return this.#ask({ type: "request", number: this.#nextNumber++, target, isEssential }, signal);
   }

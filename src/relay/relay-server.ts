@@ -16,8 +16,8 @@ interface OpenCircuit {
 /**
  * The relay's side: accepts relay links, and grants circuits between their peers.
  *
- * A circuit ends with the link of either side. The endpoint closes a link when its peer loses its admission, has no valid secret, or stops
- * responding, so no circuit outlives any of these.
+ * A circuit ends with the link of either side. The endpoint closes a link when its peer loses its admission, has no
+ * valid secret, or stops responding, so no circuit outlives any of these.
  */
 export class RelayServer {
   /** The counters only grow. */
@@ -72,7 +72,8 @@ export class RelayServer {
   /**
    * Opens a circuit, and returns the dialer's token.
    *
-   * @param from - the dialer's link, of any protocol, whose peer must be admitted. The circuit ends with it. Undefined if this node is the dialer
+   * @param from - the dialer's link, of any protocol, whose peer must be admitted. The circuit ends with it. Undefined
+   * if this node is the dialer
    * @param isEssential - whether the circuit may use the reserved places
    * @param isPunch - see `Circuit`
    * @throws DialError if the target has no link to this relay; RelayFull if a limit is reached

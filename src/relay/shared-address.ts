@@ -3,8 +3,8 @@ import type { ProblemReporter } from "../env/index.ts";
 import type { Transport } from "../transport/index.ts";
 
 /**
- * Reports a peer that advertises the same address as this relay. Each leg of a circuit is a new connection, so a load balancer sends it to a
- * node that does not know its token.
+ * Reports a peer that advertises the same address as this relay. Each leg of a circuit is a new connection, so a load
+ * balancer sends it to a node that does not know its token.
  */
 export function reportSharedAddress(
   directory: PeerDirectory,

@@ -1,8 +1,10 @@
 /**
- * Finds the nodes of a network without an address: `bootstrap: "mdns"` on the local network, and `bootstrap: "dht"` through the Mainline DHT.
+ * Finds the nodes of a network without an address: `bootstrap: "mdns"` on the local network, and `bootstrap: "dht"`
+ * through the Mainline DHT.
  *
- * Both publish records under a key that is derived from the network's name and secret. A record names a peer id, and TLS checks that id before the
- * hello, so a replayed record never yields a proof of the secret. Any host can send packets to these sockets.
+ * Both publish records under a key that is derived from the network's name and secret. A record names a peer id, and
+ * TLS checks that id before the hello, so a replayed record never yields a proof of the secret. Any host can send
+ * packets to these sockets.
  *
  * `mdns/`, `dht/` and the real host are loaded only when a node uses them.
  */

@@ -34,7 +34,11 @@ class FakeSocket extends EventEmitter {
   }
 }
 
-/** Opens a socket whose first read has failed. @param failing - the number of a socket that cannot be bound */
+/**
+ * Opens a socket whose first read has failed.
+ *
+ * @param failing - the number of a socket that cannot be bound
+ */
 async function afterFailedRead(t: TestContext, platform: NodeJS.Platform, failing?: number) {
   pretendPlatform(t, platform);
   const sockets: FakeSocket[] = [];

@@ -6,7 +6,9 @@ import type { HostDatagrams } from "./types.ts";
 
 /** Packets that may wait for the system. Further ones are dropped. */
 const SENDS_MAX = 256;
-/** Multicast DNS sends with the highest hop limit (RFC 6762, section 11). Routers do not forward its group in any case. */
+/**
+ * Multicast DNS sends with the highest hop limit (RFC 6762, section 11). Routers do not forward its group in any case.
+ */
 const MULTICAST_HOPS = 255;
 /** IP tunnels have no hardware address. */
 const NO_MAC = "00:00:00:00:00:00";

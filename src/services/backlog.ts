@@ -3,7 +3,10 @@ import type { DeadlineTimer } from "./deadline-timer.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;
-/** The work that a handler does after an `await` cannot be timed immediately, so it is timed after this many such handlers. */
+/**
+ * The work that a handler does after an `await` cannot be timed immediately, so it is timed after this many such
+ * handlers.
+ */
 const UNTIMED_MAX = 16;
 
 /**

@@ -42,7 +42,11 @@ export function noReply(context: ServiceContext, peer: PeerId, why: string, caus
   return mosaikError("no-reply", message, { outcome: "unknown", details: { peer }, cause });
 }
 
-/** The error for a `failed`, `invalid` or `rejected` message. @throws DecodeError */
+/**
+ * The error for a `failed`, `invalid` or `rejected` message.
+ *
+ * @throws DecodeError
+ */
 export function errorOf(
   context: ServiceContext,
   peer: PeerId,

@@ -42,9 +42,11 @@ export interface ClientLinksOptions {
 }
 
 /**
- * The links of a server. It admits the clients that match the server's rule, and drains the links of those that no longer do.
+ * The links of a server. It admits the clients that match the server's rule, and drains the links of those that no
+ * longer do.
  *
- * The calls of such a client get only a second. A client that rejects a server does not wait for its replies, because it no longer trusts them.
+ * The calls of such a client get only a second. A client that rejects a server does not wait for its replies, because
+ * it no longer trusts them.
  */
 export class ClientLinks {
   readonly all = new Set<ClientLink>();
@@ -153,7 +155,9 @@ export class ClientLinks {
     }
   }
 
-  /** Call it once all links are drained. Resolves when the clients have read their replies, or the time for that is up. */
+  /**
+   * Call it once all links are drained. Resolves when the clients have read their replies, or the time for that is up.
+   */
   async close(): Promise<void> {
     this.#acceptor.stop();
     await Promise.all(this.#closing);

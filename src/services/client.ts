@@ -180,7 +180,8 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
         counters.callsUnserved++;
         counters.wasSchemaMismatch = isMismatch;
       }
-      // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see `allowUnhandled`.
+      // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see
+      // `allowUnhandled`.
       const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
       if (isEnded || MosaikError.is(result, "overloaded")) promise.catch(() => {});
       reject(result);

@@ -25,14 +25,14 @@ interface Waiter {
 
 /**
  * The capacity of a server. While there is room, any client may take a slot. Once it is exhausted, clients queue, and
- * each free slot is reserved for the next of them in turn, together with memory for its request. So no client polls, and
- * a busy one cannot starve the others.
+ * each free slot is reserved for the next of them in turn, together with memory for its request. So no client polls,
+ * and a busy one cannot starve the others.
  *
- * Only the client changes whether it is queued, so crossing messages cannot leave it waiting unnoticed. A grant expires after a second, so a frozen
- * client delays the others only once.
+ * Only the client changes whether it is queued, so crossing messages cannot leave it waiting unnoticed. A grant expires
+ * after a second, so a frozen client delays the others only once.
  *
- * The memory of a request is an estimate, which counts each array, object, field and byte string (about 110 bytes for `{ x: 1 }`), and is at least
- * the encoded size. It leaves out what a schema or the handler allocates.
+ * The memory of a request is an estimate, which counts each array, object, field and byte string (about 110 bytes for
+ * `{ x: 1 }`), and is at least the encoded size. It leaves out what a schema or the handler allocates.
  */
 export class ConcurrencySlots {
   readonly #scope: Scope;
@@ -48,7 +48,10 @@ export class ConcurrencySlots {
     this.#scope = scope;
   }
 
-  /** Takes a slot for a request with this much memory. Returns false if the server is busy, or the client does not read its replies. */
+  /**
+   * Takes a slot for a request with this much memory. Returns false if the server is busy, or the client does not read
+   * its replies.
+   */
   take(user: SlotUser, bytes: number): boolean {
     const waiter = this.#waiters.get(user);
     let bytesMax: number = LIMITS.runningCallsBytesMax;

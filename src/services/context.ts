@@ -18,7 +18,11 @@ export interface ServiceContext {
   readonly counters: ServiceCounters;
   /** Whether a peer, or this node, has a server for the service. */
   readonly isServedBy: (peer: PeerId) => boolean;
-  /** Links to the server of a peer, or of this node. @throws as `Endpoint.dial` */
+  /**
+   * Links to the server of a peer, or of this node.
+   *
+   * @throws as `Endpoint.dial`
+   */
   readonly dial: (peer: PeerId, signal: AbortSignal) => Promise<PeerLink>;
 }
 
@@ -27,7 +31,10 @@ export interface ServiceCounters {
   /** Calls of this node's clients that have ended, and those among them that ended with an error. */
   calls: number;
   callsFailed: number;
-  /** Calls whose handler failed, whose schemas differ, or that got no answer in time. Not a `Rejection`, a bad request, or the caller's own abort. */
+  /**
+   * Calls whose handler failed, whose schemas differ, or that got no answer in time. Not a `Rejection`, a bad request,
+   * or the caller's own abort.
+   */
   callsUnserved: number;
   /** The last of those failed because the two sides have different schemas. */
   wasSchemaMismatch: boolean;

@@ -3,8 +3,8 @@ import type { Clock, Scope, Timer } from "../env/index.ts";
 /**
  * One timer for the deadlines of many calls. A call that ends in time costs one comparison, and no timer.
  *
- * A process that wakes from a block runs its timers before it reads its sockets. Deadlines therefore apply one tick after their timer, so that
- * replies that have already arrived count.
+ * A process that wakes from a block runs its timers before it reads its sockets. Deadlines therefore apply one tick
+ * after their timer, so that replies that have already arrived count.
  */
 export class DeadlineTimer {
   readonly #clock: Clock;

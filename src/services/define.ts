@@ -22,10 +22,12 @@ const RUNTIME = Symbol.for("mosaik.service/1");
  * network.services.serve(Quotes, ({ item }) => fetchPrice(item));
  *
  * @param name - at most 256 bytes
- * @param options.request - validates a request at the caller and again at the server, whose handler receives the schema's output. Must be synchronous
- * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output. Must be synchronous
- * @param options.idempotent - true if a call may safely run more than once. A call is then repeated, at most twice, if its connection breaks or its
- *   server is unresponsive
+ * @param options.request - validates a request at the caller and again at the server, whose handler receives the
+ * schema's output. Must be synchronous
+ * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output.
+ * Must be synchronous
+ * @param options.idempotent - true if a call may safely run more than once. A call is then repeated, at most twice, if
+ * its connection breaks or its server is unresponsive
  * @throws `bad-option`
  */
 export function defineService<Request, Reply = void, In = Request, ReplyIn = Reply>(

@@ -16,14 +16,15 @@ const REPEATS_MAX = 2;
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
  *
- * A call returns to the queue in only two ways. `#requeueUnstarted` needs the server's word that the call did not start. `#retryCall`
- * has no such proof, so it takes only idempotent calls.
+ * A call returns to the queue in only two ways. `#requeueUnstarted` needs the server's word that the call did not
+ * start. `#retryCall` has no such proof, so it takes only idempotent calls.
  *
  * An unresponsive server keeps a call that is repeated (`others`), and the first answer wins. A call is queued only
  * while all its `others` are unresponsive, so it is never sent twice on one link.
  *
- * Under steady overload, strict order would start every call just before its deadline, and none would succeed. A client therefore sends the oldest
- * call that has enough time left, and a server returns a call that has nearly used up its time.
+ * Under steady overload, strict order would start every call just before its deadline, and none would succeed. A client
+ * therefore sends the oldest call that has enough time left, and a server returns a call that has nearly used up its
+ * time.
  */
 export class Dispatcher {
   readonly links: ServerLinks;
@@ -130,7 +131,10 @@ export class Dispatcher {
 
   // ── Sending ──
 
-  /** A server that is due for a trial, or else the least busy one that is not ejected, and among those the nearest. Undefined if none has room. */
+  /**
+   * A server that is due for a trial, or else the least busy one that is not ejected, and among those the nearest.
+   * Undefined if none has room.
+   */
   #chooseServer(to: PeerId | undefined, nowMs: number): ServerLink | undefined {
     if (this.#isHeld) return undefined;
     const { ready } = this.links;
@@ -146,7 +150,9 @@ export class Dispatcher {
     return best ?? this.#chooseEjectedServer(nowMs);
   }
 
-  /** For calls that would have to wait. They do not wait for further calls to make a trial due, because none may come. */
+  /**
+   * For calls that would have to wait. They do not wait for further calls to make a trial due, because none may come.
+   */
   #chooseEjectedServer(nowMs: number): ServerLink | undefined {
     for (const server of this.links.ready) {
       if (!hasRoom(server)) continue;
@@ -369,7 +375,10 @@ function hasRoom({ calls, concurrency, granted, link, outbox }: ServerLink): boo
   return calls.size < Math.min(concurrency, LIMITS.openCallsMax) && granted !== 0 && link.isOpen && !outbox.isFull;
 }
 
-/** Whether handlers that outlived their calls hold all slots. The server's failure rate then stands still, however low it is. */
+/**
+ * Whether handlers that outlived their calls hold all slots. The server's failure rate then stands still, however low
+ * it is.
+ */
 function isJammed(server: ServerLink): boolean {
   return server.health.hasLastFailed && server.calls.size >= server.concurrency && !isAwaited(server);
 }

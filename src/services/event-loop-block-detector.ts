@@ -2,14 +2,17 @@ import type { Scope } from "../env/index.ts";
 import type { DeadlineTimer } from "./deadline-timer.ts";
 
 const CHECK_MS = 1_000;
-/** A gap between two checks that counts as a block. It is below `closeTimeoutMs`, after which a closing server is gone. */
+/**
+ * A gap between two checks that counts as a block. It is below `closeTimeoutMs`, after which a closing server is gone.
+ */
 const BLOCKED_MS = 1_500;
 /** A connection's last bytes and its end may take separate event-loop ticks. */
 const READ_MS = 5;
 
 /**
- * Detects that this process was blocked, and has not read its sockets since. A server may have closed or died meanwhile.
- * A call that is written to its link would fail with an unknown outcome, whereas one that waits can go to another server.
+ * Detects that this process was blocked, and has not read its sockets since. A server may have closed or died
+ * meanwhile. A call that is written to its link would fail with an unknown outcome, whereas one that waits can go to
+ * another server.
  */
 export class StallDetector {
   readonly #scope: Scope;

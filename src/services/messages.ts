@@ -18,7 +18,10 @@ const SKIPPABLE = 128;
 export const MESSAGE = {
   /** Client: runs a call. `number` is the time left in milliseconds, or 0 for no deadline. */
   call: 1,
-  /** Client: the reply is no longer needed. `number` is 1 if the deadline passed. The server still answers when the handler ends. */
+  /**
+   * Client: the reply is no longer needed. `number` is 1 if the deadline passed. The server still answers when the
+   * handler ends.
+   */
   cancel: 2,
   /** Client: queues for slots, after `notStarted`. Until `idle`, it sends one call for each granted slot. */
   wait: 3,
@@ -94,7 +97,11 @@ export function encodeHello(service: UniqueId): Uint8Array {
   return new ByteWriter(32).id(service).finish();
 }
 
-/** Ignores further bytes, which later versions may append. @throws DecodeError */
+/**
+ * Ignores further bytes, which later versions may append.
+ *
+ * @throws DecodeError
+ */
 export function decodeHello(payload: Uint8Array): UniqueId {
   return new ByteReader(payload).id();
 }
@@ -117,7 +124,11 @@ export class MessageReader {
     this.#reader.valueForm = 2;
   }
 
-  /** Moves to the next message. Returns false after the last one. @throws DecodeError */
+  /**
+   * Moves to the next message. Returns false after the last one.
+   *
+   * @throws DecodeError
+   */
   next(): boolean {
     const reader = this.#reader;
     do {
@@ -134,7 +145,11 @@ export class MessageReader {
     return true;
   }
 
-  /** Decodes the value of the current message. Call it at most once. @throws DecodeError */
+  /**
+   * Decodes the value of the current message. Call it at most once.
+   *
+   * @throws DecodeError
+   */
   value(): unknown {
     return inlineMessagePack.read(this.#reader, this.valueBytes);
   }

@@ -11,7 +11,11 @@ export interface OutgoingCall {
   readonly to: PeerId | undefined;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
-  /** Called exactly once. @param result - the reply, or the error */
+  /**
+   * Called exactly once.
+   *
+   * @param result - the reply, or the error
+   */
   readonly end: (isReply: boolean, result: unknown) => void;
   server: ServerLink | undefined;
   /** Other servers that still have this idempotent call, because it was repeated while they were unresponsive. */
@@ -20,13 +24,18 @@ export interface OutgoingCall {
   sentMs: number;
   /** How often a server lost the call: its link broke, it shut down, or it became unresponsive. */
   losses: number;
-  /** The last server that may have run the call without answering. From then on, every failure has an unknown outcome. */
+  /**
+   * The last server that may have run the call without answering. From then on, every failure has an unknown outcome.
+   */
   lostAt: PeerId | undefined;
   previous: OutgoingCall | undefined;
   next: OutgoingCall | undefined;
 }
 
-/** Calls that wait for a server, oldest first. A linked list, because calls also expire in the middle and return to the front. */
+/**
+ * Calls that wait for a server, oldest first. A linked list, because calls also expire in the middle and return to the
+ * front.
+ */
 export class CallQueue {
   first: OutgoingCall | undefined;
   #last: OutgoingCall | undefined;

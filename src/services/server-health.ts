@@ -12,14 +12,15 @@ const RECOVERED_BELOW = 0.1;
 const PAUSE = { firstMs: 1_000, maxMs: 30_000, firstCalls: 8, maxCalls: 32 } as const;
 
 /**
- * Outlier detection for one server, as one client sees it. The failure rate moves with calls instead of time, and the pause
- * before a trial counts calls too, so a client that calls once an hour avoids a broken server as well as a busy client does.
+ * Outlier detection for one server, as one client sees it. The failure rate moves with calls instead of time, and the
+ * pause before a trial counts calls too, so a client that calls once an hour avoids a broken server as well as a busy
+ * client does.
  *
  * The rate outlives a broken link, because a server that crashes loses its link with each failure.
  *
- * A server is ejected while its rate is high and more than twice that of the best one. Envoy caps the share of ejected hosts instead. The relative
- * rule can eject two broken servers of three, but never the best, and none if overload hits them all. An ejected server gets trial calls at doubling
- * intervals.
+ * A server is ejected while its rate is high and more than twice that of the best one. Envoy caps the share of ejected
+ * hosts instead. The relative rule can eject two broken servers of three, but never the best, and none if overload hits
+ * them all. An ejected server gets trial calls at doubling intervals.
  */
 export class ServerHealth {
   /** A moving average from 0 to 1. */
@@ -31,8 +32,8 @@ export class ServerHealth {
   #trialAtCall = 0;
 
   /**
-   * Whether the server fails much more often than the best one. The best one is therefore never ejected, and a failure that all
-   * servers share, such as overload, ejects none.
+   * Whether the server fails much more often than the best one. The best one is therefore never ejected, and a failure
+   * that all servers share, such as overload, ejects none.
    */
   isEjected(lowestRate: number): boolean {
     return this.failureRate >= EJECTED_FROM && this.failureRate > 2 * lowestRate;
@@ -43,12 +44,19 @@ export class ServerHealth {
     return this.failureRate < DOUBTFUL_BELOW;
   }
 
-  /** Whether the next call should test a server that failed, even if it is ejected or looks busy. @param calls - all calls of the client */
+  /**
+   * Whether the next call should test a server that failed, even if it is ejected or looks busy.
+   *
+   * @param calls - all calls of the client
+   */
   isTrialDue(nowMs: number, calls: number): boolean {
     return this.hasLastFailed && nowMs >= this.trialAtMs && calls > this.#trialAtCall;
   }
 
-  /** Starts the next pause if this call is a trial. For a call that would have to wait, time alone ends the pause of an ejected server. */
+  /**
+   * Starts the next pause if this call is a trial. For a call that would have to wait, time alone ends the pause of an
+   * ejected server.
+   */
   onCall(nowMs: number, calls: number): void {
     if (!this.isTrialDue(nowMs, this.failureRate >= EJECTED_FROM ? Number.POSITIVE_INFINITY : calls)) return;
     this.#trials++;

@@ -17,7 +17,10 @@ export interface ServerLink {
   readonly id: PeerId;
   readonly link: PeerLink;
   readonly outbox: MessageOutbox;
-  /** The calls that the server has not answered, by id. One whose caller gave up is `undefined`, and still counts as open. */
+  /**
+   * The calls that the server has not answered, by id. One whose caller gave up is `undefined`, and still counts as
+   * open.
+   */
   readonly calls: CallMap<number, OutgoingCall | undefined>;
   /** 0 until the server has admitted this client. */
   concurrency: number;
@@ -28,7 +31,9 @@ export interface ServerLink {
   /** The id of the last call, so that servers that are equal in all else take turns. */
   lastCall: number;
   readonly health: ServerHealth;
-  /** Abandoned `calls` that no longer count as load, because the server has recovered while their handlers still hang. */
+  /**
+   * Abandoned `calls` that no longer count as load, because the server has recovered while their handlers still hang.
+   */
   forgiven: number;
 }
 
@@ -105,7 +110,11 @@ export class ServerLinks {
     });
   }
 
-  /** Whether the rule of either side keeps this client from a server. @param to - default: any server */
+  /**
+   * Whether the rule of either side keeps this client from a server.
+   *
+   * @param to - default: any server
+   */
   isDenied(to: PeerId | undefined): boolean {
     return this.#dialer.inspect().some((view) => {
       const isDenied = isRejected(view) || view.lastCode === CLOSE.streamNotAllowed;
@@ -220,7 +229,10 @@ export class ServerLinks {
     return [...this.#draining.keys()].filter((server) => server.id === id);
   }
 
-  /** The dialer now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer does. */
+  /**
+   * The dialer now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer
+   * does.
+   */
   #beginDraining(server: ServerLink, code: number): void {
     if (this.#draining.has(server)) return;
     // A server that closes in good order may return with a fix.

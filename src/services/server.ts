@@ -47,11 +47,16 @@ interface Arrival {
   readonly client: ClientLink;
   readonly value: unknown;
   readonly metadata: CallMetadata;
-  /** The call is passed on if it has not started by then. Otherwise, under overload, each would start too late to finish. */
+  /**
+   * The call is passed on if it has not started by then. Otherwise, under overload, each would start too late to
+   * finish.
+   */
   readonly startByMs: number;
 }
 
-/** Runs the handler of one service. Every call gets exactly one answer, and keeps its slot until its handler returns. */
+/**
+ * Runs the handler of one service. Every call gets exactly one answer, and keeps its slot until its handler returns.
+ */
 export class Server {
   readonly #context: ServiceContext;
   readonly #options: ServerOptions;
@@ -63,7 +68,9 @@ export class Server {
   /** Includes the calls of links that have closed. */
   readonly #running = new CallMap<RunningCall, ClientLink>();
   readonly #waits = new ConditionWaits("the server");
-  /** Schemas, handlers and abort listeners run in the async context of `serve`. A link has that of an unrelated caller. */
+  /**
+   * Schemas, handlers and abort listeners run in the async context of `serve`. A link has that of an unrelated caller.
+   */
   readonly #asyncContext = new CapturedContext();
   #stuck = 0;
   #isClosing = false;

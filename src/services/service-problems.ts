@@ -5,7 +5,10 @@ import type { ServiceContext } from "./context.ts";
 const NO_SERVER_AFTER_MS = 10_000;
 /** Fewer calls show nothing about a service. */
 const CALLS_MIN = 5;
-/** The share of its weight that a call keeps with each second, which halves it in about seven. The latest calls keep all of it. */
+/**
+ * The share of its weight that a call keeps with each second, which halves it in about seven. The latest calls keep all
+ * of it.
+ */
 const KEPT_PER_SECOND = 0.9;
 const LATEST_CALLS = 10;
 /** A service is no longer failing once no call has failed for this long. */
@@ -23,7 +26,11 @@ export class ServiceProblems {
     this.#context = context;
   }
 
-  /** Called once per second. @param lacksServer - one of this node's clients has no server */
+  /**
+   * Called once per second.
+   *
+   * @param lacksServer - one of this node's clients has no server
+   */
   check(lacksServer: boolean): void {
     const { env, problems, counters, directory, service } = this.#context;
     const { name } = service;

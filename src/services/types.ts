@@ -2,7 +2,10 @@ import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
 import type { Deadline, Handle, Options } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
-/** The result of `defineService`. Callers pass `In` and get `Reply`. The handler receives `Request` and returns `ReplyIn`. */
+/**
+ * The result of `defineService`. Callers pass `In` and get `Reply`. The handler receives `Request` and returns
+ * `ReplyIn`.
+ */
 export interface ServiceDefinition<Request, Reply, In = Request, ReplyIn = Reply> {
   readonly name: string;
   /** Only carries the types. */
@@ -23,16 +26,17 @@ export interface Call {
 /** Request and reply between nodes. */
 export interface Services {
   /**
-   * Answers a service's calls on this node. The handle's `close` sends new calls to other servers and waits for the running ones, so a handler
-   * must not await it.
+   * Answers a service's calls on this node. The handle's `close` sends new calls to other servers and waits for the
+   * running ones, so a handler must not await it.
    *
    * @example
    * const server = network.services.serve(Quotes, ({ item }) => fetchPrice(item), { concurrency: 50 });
    *
-   * @param handler - throw a `Rejection` to give the caller a reason. Any other error gives it `call-failed` and is logged here, even after an abort,
-   *   unless it is the signal's reason or has that as its `cause`
+   * @param handler - throw a `Rejection` to give the caller a reason. Any other error gives it `call-failed` and is
+   * logged here, even after an abort, unless it is the signal's reason or has that as its `cause`
    * @param options.require - the peers that may call. Default: all
-   * @param options.concurrency - the maximum number of running calls. Further ones go to other servers, or wait at their callers. Default 1,024
+   * @param options.concurrency - the maximum number of running calls. Further ones go to other servers, or wait at
+   * their callers. Default 1,024
    * @throws `definition-conflict`: this node already serves the service
    * @throws `too-large`: this node already serves 256 services
    * @throws `bad-option`, `closed`
@@ -53,7 +57,8 @@ export interface Services {
    *
    * @param options.require - the servers to use. Default: all
    * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
-   * @param options.onlineWhen - how many servers must take calls for the client to be online. Until then, calls wait. Default: one
+   * @param options.onlineWhen - how many servers must take calls for the client to be online. Until then, calls wait.
+   * Default: one
    * @throws `overloaded`: this node already has 256 clients
    * @throws `bad-option`, `closed`
    */
@@ -66,20 +71,22 @@ export interface Services {
 /**
  * Calls a service. `close` fails the open calls and aborts their handlers.
  *
- * A client ejects a server that fails much more often than its best one, typically after three failures in a row. A `call-failed`, a lost
- * connection and a timeout count, including that of `AbortSignal.timeout`. A `Rejection` or any other abort does not. The ejected server gets one
- * trial call after a second and 8 calls, then less often, down to one per 30 seconds and 32 calls. If the other servers are full, it is tried
- * sooner. It is back as soon as a call succeeds. If all servers fail, none is ejected, and the node reports `service-failing`. An ejected server
- * stays in `client.servers`, and still gets calls with `to`.
+ * A client ejects a server that fails much more often than its best one, typically after three failures in a row. A
+ * `call-failed`, a lost connection and a timeout count, including that of `AbortSignal.timeout`. A `Rejection` or any
+ * other abort does not. The ejected server gets one trial call after a second and 8 calls, then less often, down to one
+ * per 30 seconds and 32 calls. If the other servers are full, it is tried sooner. It is back as soon as a call
+ * succeeds. If all servers fail, none is ejected, and the node reports `service-failing`. An ejected server stays in
+ * `client.servers`, and still gets calls with `to`.
  *
- * If all servers are busy, calls queue in the client. They leave the queue in order, except that one with too little time left to finish lets newer
- * ones go first.
+ * If all servers are busy, calls queue in the client. They leave the queue in order, except that one with too little
+ * time left to finish lets newer ones go first.
  *
- * A caller may block too. Its handlers keep running, and it gets the replies that arrived meanwhile, even if their deadlines have passed since.
+ * A caller may block too. Its handlers keep running, and it gets the replies that arrived meanwhile, even if their
+ * deadlines have passed since.
  *
- * Even without a deadline, open calls end about 12 seconds after the server's host is gone or unreachable, and their handlers are aborted 30 seconds
- * after the caller's is. Calls also end after 30 seconds if an unresponsive process is behind a NAT, firewall or relay, because its host cannot be
- * probed.
+ * Even without a deadline, open calls end about 12 seconds after the server's host is gone or unreachable, and their
+ * handlers are aborted 30 seconds after the caller's is. Calls also end after 30 seconds if an unresponsive process is
+ * behind a NAT, firewall or relay, because its host cannot be probed.
  */
 export interface ServiceClient<In, Reply> extends Handle {
   /** Whether the servers that take calls meet `onlineWhen`. False once the client is closed. */
@@ -101,8 +108,8 @@ export interface ServiceClient<In, Reply> extends Handle {
     offline(options?: Deadline): Promise<void>;
   };
   /**
-   * Calls the service on one of its servers, and resolves with the reply. It waits for a server until the deadline. A call that fails may still
-   * have run, so check the error's `outcome` before you retry.
+   * Calls the service on one of its servers, and resolves with the reply. It waits for a server until the deadline. A
+   * call that fails may still have run, so check the error's `outcome` before you retry.
    *
    * @example
    * const price = await quotes.call({ item: "tea" }, { timeoutMs: 2_000 });

@@ -8,8 +8,8 @@ import { isPem, parseKeyJson, problemWithKeyText, savedText } from "../identity/
 import { type Given, wrongSetting } from "./variables.ts";
 
 /**
- * Reads a PEM or JSON key. Only an `oct` JWK is a shared secret. A public key in an unknown format must not be treated as one, because
- * anyone could sign with it.
+ * Reads a PEM or JSON key. Only an `oct` JWK is a shared secret. A public key in an unknown format must not be treated
+ * as one, because anyone could sign with it.
  *
  * @throws `bad-option`
  */

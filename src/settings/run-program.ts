@@ -6,7 +6,11 @@ import { type ExecFileException, execFile } from "node:child_process";
 
 const PROGRAM = { timeout: 20_000, maxBuffer: 64 * 1_024, killSignal: "SIGKILL" } as const;
 
-/** Returns the program's output. @param howToDebug - the advice if it exits with an error */
+/**
+ * Returns the program's output.
+ *
+ * @param howToDebug - the advice if it exits with an error
+ */
 export async function runProgram(
   [file = "", ...args]: readonly string[],
   howToDebug: string,

@@ -18,7 +18,11 @@ export const HOW_TO_REQUIRE = "set MOSAIK_REQUIRE_ROOTS_FILE, MOSAIK_REQUIRE_KEY
 /** The lifetime of a self-signed token, which is renewed before it expires. */
 const OWN_TOKEN_MS = 600_000;
 
-/** The sources of this process's tickets. @throws `bad-option` */
+/**
+ * The sources of this process's tickets.
+ *
+ * @throws `bad-option`
+ */
 export async function ticketSources(settings: NodeSettings): Promise<readonly TicketFunction[]> {
   const [certificate, key, kubernetes, issuerKey, program] = [
     "MOSAIK_CERTIFICATE_FILE",
@@ -54,7 +58,8 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
     const howToDebug = "run it manually with a peer id as its last argument";
     sources.push([program, async (self) => jwtTicket(await runProgram([...commandLine, self], howToDebug))]);
   }
-  // A ticket function's error is shown only if it is a `TicketObjection`, because others may contain secrets. These messages contain none.
+  // A ticket function's error is shown only if it is a `TicketObjection`, because others may contain secrets. These
+  // messages contain none.
   return sources.map(([{ name }, source]) => async (self) => {
     try {
       return await source(self);
@@ -101,7 +106,11 @@ export async function ticketValidators(
   return validators;
 }
 
-/** Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public. @throws `bad-option` */
+/**
+ * Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public.
+ *
+ * @throws `bad-option`
+ */
 export function refuseWholeIssuer(settings: NodeSettings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
   const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
   if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
@@ -121,7 +130,12 @@ interface Claims {
   readonly claims: Readonly<Record<string, unknown>> | undefined;
 }
 
-/** Reads the claims that a token has or needs. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `bad-option` */
+/**
+ * Reads the claims that a token has or needs.
+ *
+ * @param hasOptions - `--issuer` and its siblings come before the variables.
+ * @throws `bad-option`
+ */
 export function claimsOf(settings: NodeSettings, prefix: string, hasOptions = false): Claims {
   const [issuer, subject, audience, claims] = ["issuer", "subject", "audience", "claims"].map((name) =>
     settings.given(`${prefix}_${name.toUpperCase()}`, hasOptions ? name : undefined),

@@ -24,7 +24,11 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
   return MosaikError.is(error, "bad-option") && error.details.option === ENVIRONMENT;
 }
 
-/** Calls `make`. If that throws `bad-option`, adds the names of the settings that caused it to the message. @throws `bad-option` */
+/**
+ * Calls `make`. If that throws `bad-option`, adds the names of the settings that caused it to the message.
+ *
+ * @throws `bad-option`
+ */
 export function withSettingNames<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
   try {
     return make();
@@ -41,13 +45,20 @@ const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
 const NEVER_QUOTED =
   /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|ZONE|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
 
-/** True if the value cannot work with its quotes. A data directory may already exist under such a name, except on Windows. */
+/**
+ * True if the value cannot work with its quotes. A data directory may already exist under such a name, except on
+ * Windows.
+ */
 function hasInvalidQuotes(variable: string, text: string): boolean {
   if (variable === "MOSAIK_DATA_DIR") return process.platform === "win32" && text.startsWith('"');
   return NEVER_QUOTED.test(variable) || (/_(FILE|PROGRAM)$/.test(variable) && !existsSync(text));
 }
 
-/** Reads a switch, which is off if it is missing. @throws `bad-option` */
+/**
+ * Reads a switch, which is off if it is missing.
+ *
+ * @throws `bad-option`
+ */
 export function isOn(given: Given | undefined): boolean {
   if (given === undefined || /^(0|false)$/i.test(given.text)) return false;
   if (/^(1|true)$/i.test(given.text)) return true;
@@ -128,7 +139,10 @@ export class NodeSettings {
     return path;
   }
 
-  /** The network's secret, or several during a rotation. It is never read from an argument, which other users on the host could see. */
+  /**
+   * The network's secret, or several during a rotation. It is never read from an argument, which other users on the
+   * host could see.
+   */
   get secret(): OneOrMore<string> | undefined {
     this.#secret ??= this.#readSecretList("MOSAIK_SECRET", LIMITS.secretProofsMax) ?? this.#readSecret("MOSAIK_SECRET");
     for (const name of ["MOSAIK_SECRETS_FILE", "MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
@@ -217,7 +231,10 @@ export class NodeSettings {
     return secret;
   }
 
-  /** Returns the text unchanged, because 0.2.0 nodes use it that way. `Secret` also accepts it without a BOM, quotes and white space. */
+  /**
+   * Returns the text unchanged, because 0.2.0 nodes use it that way. `Secret` also accepts it without a BOM, quotes and
+   * white space.
+   */
   #readSecret(variable: string): string | undefined {
     const path = this.#variables[`${variable}_FILE`];
     const name = path ? `${variable}_FILE` : variable;

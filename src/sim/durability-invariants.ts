@@ -3,7 +3,9 @@ import type { Entry, HardState, Index, LogPosition, MemberId, Persist, Term } fr
 /** Reports that a store lost durable data, and ends the run. */
 export type Lost = (message: string) => never;
 
-/** The log of a store, without the data of its entries. Two entries with one index and term are equal (`log-matching`). */
+/**
+ * The log of a store, without the data of its entries. Two entries with one index and term are equal (`log-matching`).
+ */
 interface LogImage {
   /** The index before the first entry. */
   readonly base: Index;
@@ -17,7 +19,10 @@ interface RecoveredStore extends LogImage {
 interface StoreFacts {
   /** The content that the store must have after a crash. */
   durable: RecoveredStore;
-  /** Later writes, in order. They may or may not survive a crash. A hard state can be durable before the rest of its write. */
+  /**
+   * Later writes, in order. They may or may not survive a crash. A hard state can be durable before the rest of its
+   * write.
+   */
   hardStates: { readonly writeId: number; readonly hardState: HardState }[];
   log: Persist[];
 }
@@ -30,7 +35,8 @@ interface StoreFacts {
  * - A snapshot may have replaced the log at an entry that was still in flight.
  * - A hard state may be there before the entries of the same or an earlier write, but never after them.
  *
- * Any other content means that the store lost a write or restored deleted entries, which breaks what its member acknowledged.
+ * Any other content means that the store lost a write or restored deleted entries, which breaks what its member
+ * acknowledged.
  */
 export class DurabilityInvariants {
   readonly #lost: Lost;
@@ -40,7 +46,11 @@ export class DurabilityInvariants {
     this.#lost = lost;
   }
 
-  /** The store was opened. @param base - the position before the first entry */
+  /**
+   * The store was opened.
+   *
+   * @param base - the position before the first entry
+   */
   onStart(
     name: string,
     member: MemberId,
@@ -91,7 +101,8 @@ function isPossible(found: RecoveredStore, termAtBase: Term, { durable, hardStat
   let image: LogImage = durable;
   if (isSameLog(found, termAtBase, image) && isAnyOf(found, [durable, ...hardStates])) return true;
   for (const persist of log) {
-    // The term on disk is never earlier than that of the log: the hard states up to this write reached the disk before its entries.
+    // The term on disk is never earlier than that of the log: the hard states up to this write reached the disk before
+    // its entries.
     const before = hardStates.filter(({ writeId }) => writeId <= persist.writeId).slice(-1);
     const later = hardStates.filter(({ writeId }) => writeId > persist.writeId);
     const hardStatesThen = [...(before.length > 0 ? before : [durable]), ...later];
@@ -105,7 +116,10 @@ function isPossible(found: RecoveredStore, termAtBase: Term, { durable, hardStat
   return false;
 }
 
-/** The changes that one write makes to the log, in the order in which they may reach the disk. A snapshot is a separate change. */
+/**
+ * The changes that one write makes to the log, in the order in which they may reach the disk. A snapshot is a separate
+ * change.
+ */
 function stepsOf({ snapshot, truncateFrom, entries }: Persist): ((image: LogImage) => LogImage)[] {
   return [
     (image) => (snapshot === undefined ? image : { base: snapshot.index, terms: [] }),

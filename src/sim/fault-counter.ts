@@ -1,5 +1,6 @@
 /**
- * Network, node, clock and disk faults. A fault is counted when it has an effect, such as a partition that blocks data or a dial.
+ * Network, node, clock and disk faults. A fault is counted when it has an effect, such as a partition that blocks data
+ * or a dial.
  *
  * - `delay`, `recut`, `rate-limit`: bytes that arrived late, split differently, or slowly
  * - `stall`: bytes that were held for a moment, on one link
@@ -193,7 +194,11 @@ export class FaultCounter {
     return this.#counts.get(kind) ?? 0;
   }
 
-  /** Counts in the order of `FAULT_KINDS`. @param wanted - kinds to list, zeros included. Other kinds are listed if they counted. Default: all */
+  /**
+   * Counts in the order of `FAULT_KINDS`.
+   *
+   * @param wanted - kinds to list, zeros included. Other kinds are listed if they counted. Default: all
+   */
   toRecord(wanted: readonly FaultKind[] = FAULT_KINDS): Readonly<Record<string, number>> {
     const kinds = FAULT_KINDS.filter((kind) => wanted.includes(kind) || this.get(kind) > 0);
     return Object.fromEntries(kinds.map((kind) => [kind, this.get(kind)]));

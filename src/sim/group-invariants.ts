@@ -30,7 +30,10 @@ export type RunInvariantName =
   /** A reopened store has every acknowledged write, plus at most a prefix of those in flight. */
   | "durability"
   | "stale-store"
-  /** Each key is linearizable, by the search of Wing, Gong and Lowe. Scenarios compare positions and results with a replay of the log. */
+  /**
+   * Each key is linearizable, by the search of Wing, Gong and Lowe. Scenarios compare positions and results with a
+   * replay of the log.
+   */
   | "linearizability"
   /** Only one incarnation of a group accepts commands. */
   | "one-open-incarnation"
@@ -39,7 +42,10 @@ export type RunInvariantName =
   /** No node logs an error, unless its disk was made to fail or a service's handler failed. */
   | "no-bug";
 
-/** An invariant of the whole system that a run broke. `Own` has the names of the invariants that the caller checks itself. */
+/**
+ * An invariant of the whole system that a run broke. `Own` has the names of the invariants that the caller checks
+ * itself.
+ */
 export class RunViolation<Own extends string = never> extends Error {
   override readonly name = "RunViolation";
   readonly invariant: RunInvariantName | Own;
@@ -70,10 +76,11 @@ interface LogFacts {
 }
 
 /**
- * Checks the invariants of all groups in a run. Each incarnation has its own `RaftInvariants`, which gets the events of the members' drivers.
+ * Checks the invariants of all groups in a run. Each incarnation has its own `RaftInvariants`, which gets the events of
+ * the members' drivers.
  *
- * This class checks what `RaftInvariants` cannot see: votes as they leave, positions, and that at most one incarnation of a group ever takes
- * commands.
+ * This class checks what `RaftInvariants` cannot see: votes as they leave, positions, and that at most one incarnation
+ * of a group ever takes commands.
  */
 export class GroupInvariants implements GroupMonitor {
   /** Set while a timeline is recorded. No invariant depends on it. */
@@ -103,7 +110,10 @@ export class GroupInvariants implements GroupMonitor {
   });
   /** Members whose stores were replaced with an older copy. */
   readonly #stale = new Set<MemberId>();
-  /** Members whose stores were replaced with an older copy that may take part again, and whether they have started from it. */
+  /**
+   * Members whose stores were replaced with an older copy that may take part again, and whether they have started from
+   * it.
+   */
   readonly #rolledBack = new Map<MemberId, boolean>();
   readonly #starts = new Map<MemberId, number>();
   readonly #durability = new DurabilityInvariants((message) => {
@@ -126,7 +136,8 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * Allows two incarnations of one group to accept commands from now on, because there are enough stores for some to form the group in isolation.
+   * Allows two incarnations of one group to accept commands from now on, because there are enough stores for some to
+   * form the group in isolation.
    */
   allowRivals(): void {
     this.#areRivalsAllowed = true;
@@ -141,8 +152,9 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * An older copy of this store was put back, and the others may not know. It may lack later entries, terms and votes at its next start, and may be
-   * quarantined. Nothing else is excused, so the caller must not let a quorum lose an entry or a vote.
+   * An older copy of this store was put back, and the others may not know. It may lack later entries, terms and votes
+   * at its next start, and may be quarantined. Nothing else is excused, so the caller must not let a quorum lose an
+   * entry or a vote.
    */
   excuseRollback(member: MemberId): void {
     this.#rolledBack.set(member, false);
@@ -168,7 +180,11 @@ export class GroupInvariants implements GroupMonitor {
     return this.#stores.isEstablished(incarnation);
   }
 
-  /** The configurations that may be in force somewhere in this incarnation. @param gone - members whose stores are lost */
+  /**
+   * The configurations that may be in force somewhere in this incarnation.
+   *
+   * @param gone - members whose stores are lost
+   */
   configurationsOf(incarnation: IncarnationId, gone: ReadonlySet<MemberId>): readonly (readonly MemberId[])[] {
     return this.#observers.get(incarnation)?.configurations((node) => gone.has(node as MemberId)) ?? [];
   }
@@ -220,7 +236,9 @@ export class GroupInvariants implements GroupMonitor {
     });
   }
 
-  /** An incarnation that starts with a snapshot of entry 1 was restored from a backup. No member has seen that entry. */
+  /**
+   * An incarnation that starts with a snapshot of entry 1 was restored from a backup. No member has seen that entry.
+   */
   #recordBackupRestore({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
     if (incarnation === undefined || snapshot.index !== 1 || this.#observers.has(incarnation)) return;
     const { index, term, voters } = snapshot;
@@ -363,8 +381,8 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * A recovery starts the incarnation of `later`. Its log counts as committed there. Entries that only lost members had do not. If those members come
-   * back, both incarnations may take commands.
+   * A recovery starts the incarnation of `later`. Its log counts as committed there. Entries that only lost members had
+   * do not. If those members come back, both incarnations may take commands.
    */
   onRecover(former: MonitorSource, later: MonitorSource, log: { base: Index; entries: readonly Entry[] }): void {
     const [from, to] = [former.incarnation as IncarnationId, later.incarnation as IncarnationId];
@@ -383,8 +401,8 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * All voters of the current incarnations kept their stores in memory, and are dead. Members may give up what is left of these incarnations, and
-   * others may take commands.
+   * All voters of the current incarnations kept their stores in memory, and are dead. Members may give up what is left
+   * of these incarnations, and others may take commands.
    */
   onExtinct(): void {
     for (const incarnation of this.#serving.values()) {
@@ -415,7 +433,10 @@ export class GroupInvariants implements GroupMonitor {
     return undefined;
   }
 
-  /** Checks that all members have the same position after an entry. A halted state machine keeps its position, so only members that moved are compared. */
+  /**
+   * Checks that all members have the same position after an entry. A halted state machine keeps its position, so only
+   * members that moved are compared.
+   */
   #checkPositionAfterEntry(source: MonitorSource, index: Index, position: number): void {
     const incarnation = source.incarnation as IncarnationId;
     let places = this.#places.get(incarnation);

@@ -28,9 +28,9 @@ interface Witnessed {
 /**
  * Checks that the results of a group are linearizable, for any state machine.
  *
- * Each write and each strong read reports its position, so the checker need not search for an order that explains the history. It replays the log on
- * a fresh replica and compares each result. It also checks that no position contradicts the order of calls and returns (Herlihy and Wing: an order is
- * right if it respects time and the specification).
+ * Each write and each strong read reports its position, so the checker need not search for an order that explains the
+ * history. It replays the log on a fresh replica and compares each result. It also checks that no position contradicts
+ * the order of calls and returns (Herlihy and Wing: an order is right if it respects time and the specification).
  */
 export class HistoryChecker {
   readonly #simulation: Simulation;
@@ -127,7 +127,9 @@ export class HistoryChecker {
     }
   }
 
-  /** A call that started after another one returned must not have an earlier position. No two commands share a position. */
+  /**
+   * A call that started after another one returned must not have an earlier position. No two commands share a position.
+   */
   #checkRealTimeOrder(): void {
     const taken = new Set<number>();
     const byReturn = [...this.#witnessed].sort((a, b) => a.returned - b.returned);
@@ -152,7 +154,10 @@ export class HistoryChecker {
     }
   }
 
-  /** @returns false if a command without a failure record damaged the state. It is in `failures` now, so the next replay gets further */
+  /**
+   * @returns false if a command without a failure record damaged the state. It is in `failures` now, so the next replay
+   * gets further
+   */
   #replayAndCheckResults(failures: FailedCommands): boolean {
     const expected = new Map<number, unknown>();
     const queries = this.#witnessed.filter(({ type }) => type === "query");
@@ -209,7 +214,8 @@ export class HistoryChecker {
   }
 
   #assertSameResult(what: string, result: unknown, expected: unknown): void {
-    // `result` is a clone. In Jest, clones have different prototypes than the objects of a test, so only two clones can be equal.
+    // `result` is a clone. In Jest, clones have different prototypes than the objects of a test, so only two clones can
+    // be equal.
     if (isDeepStrictEqual(result, structuredClone(expected))) return;
     const texts = [result, expected].map((value) => JSON.stringify(value));
     throw new RunViolation("linearizability", `${what} returned ${texts[0]}, but its replay returned ${texts[1]}`);

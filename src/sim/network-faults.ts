@@ -26,8 +26,8 @@ export interface NetworkFault {
 const USUAL_DELAY: DelayRange = { fromUs: 100, toUs: 1_500 };
 
 /**
- * The network conditions between all addresses: a usual delay, and the network faults that are active now. Each time a fault delays, cuts or
- * holds data, it is counted.
+ * The network conditions between all addresses: a usual delay, and the network faults that are active now. Each time a
+ * fault delays, cuts or holds data, it is counted.
  */
 export class NetworkFaults implements NetworkConditions {
   readonly #random: SeededRandom;
@@ -115,7 +115,9 @@ export class NetworkFaults implements NetworkConditions {
     return [...this.#disturbances.keys()].some(({ isBlocking }) => isBlocking === true);
   }
 
-  /** True if a fault holds back bytes between these addresses now. This check does not count as an effect of the fault. */
+  /**
+   * True if a fault holds back bytes between these addresses now. This check does not count as an effect of the fault.
+   */
   holds(from: Address, to: Address): boolean {
     return [...this.#faultsBetween(from, to)].some(({ isBlocking }) => isBlocking === true);
   }

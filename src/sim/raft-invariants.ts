@@ -76,11 +76,14 @@ interface NodeFacts {
 }
 
 /**
- * Checks the invariants of Raft for all members of one incarnation. The checker trusts no member, and keeps its own copy of each log.
+ * Checks the invariants of Raft for all members of one incarnation. The checker trusts no member, and keeps its own
+ * copy of each log.
  *
- * It gets the facts after every step. The first fact that contradicts an earlier one throws `InvariantViolation`. Each fact costs constant time.
+ * It gets the facts after every step. The first fact that contradicts an earlier one throws `InvariantViolation`. Each
+ * fact costs constant time.
  *
- * The invariants have the names of the Raft paper, figure 3, and of Ongaro's thesis, section 4.1. Members are identified by their ids, as in configurations.
+ * The invariants have the names of the Raft paper, figure 3, and of Ongaro's thesis, section 4.1. Members are
+ * identified by their ids, as in configurations.
  */
 export class RaftInvariants {
   readonly #nodes = new Map<string, NodeFacts>();
@@ -127,7 +130,10 @@ export class RaftInvariants {
     this.onAppend(node, log);
   }
 
-  /** The member is about to start from an older copy of its disk, with this hard state. Only the terms and votes after it are forgotten. */
+  /**
+   * The member is about to start from an older copy of its disk, with this hard state. Only the terms and votes after
+   * it are forgotten.
+   */
   onRolledBack(node: string, hardState: HardState): void {
     const facts = this.#nodes.get(node);
     if (facts === undefined || hardState.term > facts.hardState.term) return;
@@ -163,7 +169,11 @@ export class RaftInvariants {
     facts.applied = place.index;
   }
 
-  /** The member's log now starts after `upTo`. @param snapshot - the last index that the member's snapshot covers */
+  /**
+   * The member's log now starts after `upTo`.
+   *
+   * @param snapshot - the last index that the member's snapshot covers
+   */
   onCompact(node: string, upTo: Index, snapshot: Index): void {
     const facts = this.#factsOfNode(node);
     const { base, log } = facts;
@@ -374,8 +384,9 @@ export class RaftInvariants {
   }
 
   /**
-   * A leader may change the voters once the previous change is committed, and an entry of its current term, too. This is the erratum of 2015 to Raft:
-   * otherwise two leaders could change one configuration, and each could commit its change without the other's voters.
+   * A leader may change the voters once the previous change is committed, and an entry of its current term, too. This
+   * is the erratum of 2015 to Raft: otherwise two leaders could change one configuration, and each could commit its
+   * change without the other's voters.
    */
   #checkVoterChange(node: string, { index, term }: EntryFact, previous: Index): void {
     check(previous <= this.#committed.length, "change-after-commit", () => {
@@ -403,7 +414,8 @@ export class RaftInvariants {
 }
 
 /**
- * The digest of a state after one more entry. It stands for the state of the state machine in a run. Different states almost always have different digests.
+ * The digest of a state after one more entry. It stands for the state of the state machine in a run. Different states
+ * almost always have different digests.
  */
 export function digestAfter(state: string, { index, term, digest }: EntryFact): string {
   let hash = 0x811c9dc5;

@@ -24,7 +24,11 @@ export interface RunReport {
   readonly timeline?: readonly TimelineItem[] | undefined;
 }
 
-/** Classifies how a run ended. @param cause - the exception that ended the run, if it failed */
+/**
+ * Classifies how a run ended.
+ *
+ * @param cause - the exception that ended the run, if it failed
+ */
 export function verdictOf(hasFailed: boolean, cause: unknown): Pick<RunReport, "verdict" | "invariant" | "reason"> {
   if (!hasFailed) return { verdict: "ok", invariant: undefined, reason: undefined };
   const reason = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);

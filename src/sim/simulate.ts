@@ -10,7 +10,9 @@ import type { LinkSpeed } from "./simulated-links.ts";
 import { type SimulatedNode, Simulation } from "./simulation.ts";
 import { writeTraceEvents } from "./trace-events.ts";
 
-/** A node on virtual time. Each restart gives it a new `network`. `restart` keeps the disk, unless `keepDisk` is false. */
+/**
+ * A node on virtual time. Each restart gives it a new `network`. `restart` keeps the disk, unless `keepDisk` is false.
+ */
 export interface SimNode {
   readonly name: string;
   readonly network: Network;
@@ -23,7 +25,10 @@ export interface SimNode {
   restart(options?: Options<{ keepDisk: boolean }>): Promise<void>;
   /** Freezes the process like `SIGSTOP`: its clocks keep running, but its timers and input wait until `resume`. */
   pause(): void;
-  /** Continues a paused node, which then gets the timers and input that it missed. Does nothing if the node is not paused. */
+  /**
+   * Continues a paused node, which then gets the timers and input that it missed. Does nothing if the node is not
+   * paused.
+   */
   resume(): void;
 }
 
@@ -36,8 +41,9 @@ export interface SimMember<Definition extends AnyMachine> extends SimNode {
 /** A node that runs your application, and starts it again after each restart. */
 export interface SimApp<App> extends SimNode {
   /**
-   * Calls the application, as a request would. It first waits until the application has started. If the node crashes during the call, it rejects with
-   * the code `closed` and the outcome `unknown`, whereas calling the application directly would never settle.
+   * Calls the application, as a request would. It first waits until the application has started. If the node crashes
+   * during the call, it rejects with the code `closed` and the outcome `unknown`, whereas calling the application
+   * directly would never settle.
    */
   run<Result>(work: (app: App) => Result | Promise<Result>): Promise<Result>;
 }
@@ -57,7 +63,8 @@ export interface Sim {
   /** Starts a node that knows the addresses of all nodes started before it. */
   node(name: string, options?: NetworkOptions): Promise<SimNode>;
   /**
-   * Starts nodes with these names, in one group. Resolves when all are online. A node that `node` has already started keeps its options.
+   * Starts nodes with these names, in one group. Resolves when all are online. A node that `node` has already started
+   * keeps its options.
    *
    * @param options.leadership - each member's preference, by name. Default: `"normal"`
    * @param options.tuning - applies to all members
@@ -71,23 +78,30 @@ export interface Sim {
     }>,
   ): Promise<Record<Name, SimMember<Definition>>>;
   /**
-   * Starts nodes with these names, and calls `start` on each, now and after every restart. Resolves once `start` has resolved on all of them. A `join`
-   * without `expect` waits for all of these nodes, or for five. A node that `node` has already started keeps its options.
+   * Starts nodes with these names, and calls `start` on each, now and after every restart. Resolves once `start` has
+   * resolved on all of them. A `join` without `expect` waits for all of these nodes, or for five. A node that `node`
+   * has already started keeps its options.
    */
   app<App, const Name extends string>(
     names: readonly Name[],
     start: (network: Network, name: Name) => App | Promise<App>,
   ): Promise<Record<Name, SimApp<App>>>;
-  /** Makes this member the leader, by an election or a leadership transfer. Rejects if that takes more than 20 virtual seconds. */
+  /**
+   * Makes this member the leader, by an election or a leadership transfer. Rejects if that takes more than 20 virtual
+   * seconds.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine
   elect(member: SimMember<any>): Promise<void>;
-  /** Partitions the network: holds all data between two sides until `heal`. With `oneWay`, only data from the first to the second is held. */
+  /**
+   * Partitions the network: holds all data between two sides until `heal`. With `oneWay`, only data from the first to
+   * the second is held.
+   */
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options?: Options<{ oneWay: boolean }>): void;
   /** Heals all partitions. */
   heal(): void;
   /**
-   * Sets the delay and bandwidth between each node of one side and each node of the other, until you set them again. All connections between two
-   * nodes share the bandwidth of each direction. Restarts and `heal` do not change a link.
+   * Sets the delay and bandwidth between each node of one side and each node of the other, until you set them again.
+   * All connections between two nodes share the bandwidth of each direction. Restarts and `heal` do not change a link.
    *
    * @example
    * sim.link(branch, [ada, bob], { delayMs: 75, mbitPerSecond: 20 }); // a round trip takes 150 ms
@@ -118,7 +132,10 @@ export type SimulateOptions = {
   readonly seed?: number | undefined;
   /** Faults to inject automatically. */
   readonly faults?: Faults | undefined;
-  /** A file for the timeline of the run that failed, or else of the last run. It has the Trace Event format, which Perfetto and Chrome open. */
+  /**
+   * A file for the timeline of the run that failed, or else of the last run. It has the Trace Event format, which
+   * Perfetto and Chrome open.
+   */
   readonly traceEvents?: string | undefined;
 };
 
@@ -128,8 +145,8 @@ const ONLINE_MS = 60_000;
 const BYTES_PER_MBIT = 125_000;
 
 /**
- * Runs a scenario once for each seed, on virtual time, in any test runner. Raft's invariants are checked after every event, and linearizability at
- * the end. The same seed always produces the same history.
+ * Runs a scenario once for each seed, on virtual time, in any test runner. Raft's invariants are checked after every
+ * event, and linearizability at the end. The same seed always produces the same history.
  *
  * @example
  * await simulate(async (sim) => {
@@ -140,7 +157,8 @@ const BYTES_PER_MBIT = 125_000;
  *   sim.heal();
  * });
  *
- * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the violated invariant
+ * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the
+ * violated invariant
  */
 export async function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
   const { seeds = SEEDS, seed = 1, faults = {}, traceEvents } = options;

@@ -9,7 +9,9 @@ const EMPTY = new Uint8Array();
 
 type Call = (bytes: Uint8Array) => Promise<number>;
 
-/** Returns a call for each service, and so for each of two connections. A call resolves to its duration in milliseconds. */
+/**
+ * Returns a call for each service, and so for each of two connections. A call resolves to its duration in milliseconds.
+ */
 async function connect(client: SimNode, server: SimNode): Promise<[Call, Call]> {
   const { network } = client;
   const calls = SERVICES.map((service): Call => {

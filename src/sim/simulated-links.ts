@@ -15,7 +15,10 @@ const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The distance between hosts. Unlike a fault, a link lasts, and follows a host to a new address. */
 export class SimulatedLinks {
-  /** Returns the speed between two hosts, by name, for which `set` was not called. It is asked once. Default: no limit and no extra delay. */
+  /**
+   * Returns the speed between two hosts, by name, for which `set` was not called. It is asked once. Default: no limit
+   * and no extra delay.
+   */
   defaultOf: ((from: string, to: string) => LinkSpeed | undefined) | undefined;
   readonly #nowUs: () => number;
   readonly #nameOf: (address: Address) => string | undefined;

@@ -11,7 +11,10 @@ export interface NatHost {
   readonly privateAddress: Address | undefined;
 }
 
-/** A host behind a NAT dials out, but only hosts behind the same NAT can dial it. Other dials get no answer. UDP is not affected. */
+/**
+ * A host behind a NAT dials out, but only hosts behind the same NAT can dial it. Other dials get no answer. UDP is not
+ * affected.
+ */
 export class SimulatedNat {
   readonly #hosts: () => Iterable<NatHost>;
   readonly #faults: FaultCounter;

@@ -26,7 +26,10 @@ export class SimulatedUdp {
     });
   }
 
-  /** The searches of one process. Their code is imported in advance, and their keys are cheap, because virtual time cannot wait for either. */
+  /**
+   * The searches of one process. Their code is imported in advance, and their keys are cheap, because virtual time
+   * cannot wait for either.
+   */
   searchesOf(env: Env, address: () => Address): LoadSearch {
     const datagrams = this.wire.of({ env, interfaces: () => this.interfacesOf(address()) });
     return async (kind) => ({

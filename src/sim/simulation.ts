@@ -61,7 +61,9 @@ export interface HostOptions {
   readonly privateAddress?: Address | undefined;
 }
 
-/** What differs between the processes of a simulation. The simulation adds the clock, the network and the invariants. */
+/**
+ * What differs between the processes of a simulation. The simulation adds the clock, the network and the invariants.
+ */
 interface ProcessOptions extends Omit<World, "env" | "transport"> {
   readonly create: typeof createNode;
   readonly network: string;
@@ -117,17 +119,27 @@ export class Simulation {
   creatorOf: (node: SimulatedNode) => typeof createNode = () => createNode;
   /** Returns the address of a host after a restart. Default: the same address. */
   addressAfterRestart: (node: SimulatedNode) => Address = ({ address }) => address;
-  /** Returns options that may differ at each start of a node, as those of a configuration file do. They override those of `addNode`. */
+  /**
+   * Returns options that may differ at each start of a node, as those of a configuration file do. They override those
+   * of `addNode`.
+   */
   optionsAtStart: (node: SimulatedNode) => NetworkOptions = () => ({});
   /** Called with the transport of each process before it is used. */
   onTransport: (node: SimulatedNode, transport: Transport) => void = () => {};
-  /** Called with each warning and informational message of a node. @param problem - set if the message reports a problem, or its end */
+  /**
+   * Called with each warning and informational message of a node.
+   *
+   * @param problem - set if the message reports a problem, or its end
+   */
   onLog: (node: SimulatedNode, text: string, problem: ProblemCode | undefined) => void = () => {};
   /** New nodes have IPv6 addresses. Default: IPv4 addresses. */
   hasIpv6Alone = false;
   /** Nodes may log that replicas differ. Otherwise such a message is a violation. */
   mayDiffer = false;
-  /** The state machine is deterministic and keeps its behavior, so `history-changed` is a violation, unless replicas may differ. */
+  /**
+   * The state machine is deterministic and keeps its behavior, so `history-changed` is a violation, unless replicas may
+   * differ.
+   */
   keepsHistory = false;
   /** Logged errors that match do not end the run. */
   expectedErrors: RegExp | undefined;
@@ -227,7 +239,11 @@ export class Simulation {
     return node;
   }
 
-  /** The address of a node. @param place - the number of nodes that are added before it */
+  /**
+   * The address of a node.
+   *
+   * @param place - the number of nodes that are added before it
+   */
   addressOf(place: number): string {
     return this.hasIpv6Alone ? `[fd00::${(place + 1).toString(16)}]:7000` : `10.0.0.${place + 1}:7000`;
   }
@@ -238,7 +254,10 @@ export class Simulation {
     return node;
   }
 
-  /** @internal Starts a process on the host of this name. The invariants watch its groups, unless it has another `probe`. */
+  /**
+   * @internal Starts a process on the host of this name. The invariants watch its groups, unless it has another
+   * `probe`.
+   */
   startProcess(
     name: string,
     { create, network, options, onTransport, ...parts }: ProcessOptions,
@@ -253,14 +272,20 @@ export class Simulation {
     return create(network, { insecure: true, ...options }, world);
   }
 
-  /** @internal Ends the process on a host. @param silent - its peers get no resets */
+  /**
+   * @internal Ends the process on a host.
+   * @param silent - its peers get no resets
+   */
   endProcess(name: string, address: Address, silent: boolean): void {
     this.world.node(name).crash();
     this.timeline?.abandonCalls(name);
     this.wire.crash(address, { silent });
   }
 
-  /** Breaks all connections between two nodes. After a `reset` both ends know. A `half-open` connection only carries no more data. */
+  /**
+   * Breaks all connections between two nodes. After a `reset` both ends know. A `half-open` connection only carries no
+   * more data.
+   */
   breakConnections(kind: "reset" | "half-open", one: SimulatedNode, two: SimulatedNode): void {
     const { wire } = this;
     const broken = kind === "reset" ? wire.reset(one.address, two.address) : wire.halfOpen(one.address, two.address);
@@ -293,8 +318,8 @@ export class Simulation {
   }
 
   /**
-   * Waits until the condition is true, and checks it every ten milliseconds. A condition that fails with `group-offline` counts as false, because the
-   * member has no answer yet.
+   * Waits until the condition is true, and checks it every ten milliseconds. A condition that fails with
+   * `group-offline` counts as false, because the member has no answer yet.
    */
   async until(
     condition: () => boolean | Promise<boolean>,
@@ -342,7 +367,11 @@ function machineOf({ machine }: JoinedGroup["options"]): AnyMachine {
   return typeof machine === "function" ? machine() : machine;
 }
 
-/** Joins a group in one process of a node. @param discard - the incarnation whose store is set aside */
+/**
+ * Joins a group in one process of a node.
+ *
+ * @param discard - the incarnation whose store is set aside
+ */
 type Joiner = (network: Network, discard: UniqueId | undefined) => Group<AnyMachine>;
 
 /** The backups that an operator has put next to a node's stores. */
@@ -463,7 +492,11 @@ export class SimulatedNode {
     return this.#simulation.random.fork(`${purpose}/${this.name}/${this.#disks}`);
   }
 
-  /** Replaces the tickets that the running node shows. @throws `bad-option`, `too-large` */
+  /**
+   * Replaces the tickets that the running node shows.
+   *
+   * @throws `bad-option`, `too-large`
+   */
   changeTickets(tickets: readonly Ticket[]): void {
     this.#changeTickets(tickets);
   }
@@ -479,7 +512,10 @@ export class SimulatedNode {
     this.#groups.delete(name);
   }
 
-  /** @internal @param discard - by group name, the incarnation whose store is set aside at this start */
+  /**
+   * @internal
+   * @param discard - by group name, the incarnation whose store is set aside at this start
+   */
   async start(discard: ReadonlyMap<string, UniqueId> = new Map()): Promise<void> {
     const { env, life } = this.machine;
     this.#addToTrace("starts");
@@ -512,7 +548,11 @@ export class SimulatedNode {
     this.onStart();
   }
 
-  /** Kills the process immediately. @param options.silent - the peers are not notified, as after a power loss */
+  /**
+   * Kills the process immediately.
+   *
+   * @param options.silent - the peers are not notified, as after a power loss
+   */
   crash({ silent = false }: { readonly silent?: boolean } = {}): void {
     if (this.#network === undefined) return;
     this.#addToTrace(silent ? "loses power" : "crashes");
@@ -539,7 +579,9 @@ export class SimulatedNode {
     this.onExit();
   }
 
-  /** Starts the node again. With a new disk it is a different peer, unless it has its key from elsewhere (`keepKey`). */
+  /**
+   * Starts the node again. With a new disk it is a different peer, unless it has its key from elsewhere (`keepKey`).
+   */
   async restart(options: RestartOptions = {}): Promise<void> {
     const { keepDisk = true, keepKey = keepDisk, discard } = options;
     if (this.#network !== undefined) this.crash();
@@ -591,7 +633,10 @@ export class SimulatedNode {
     this.#simulation.world.fail(violation);
   }
 
-  /** Ends the run if a node logs an error. That is a bug, because nodes log expected failures of peers and networks at lower levels. */
+  /**
+   * Ends the run if a node logs an error. That is a bug, because nodes log expected failures of peers and networks at
+   * lower levels.
+   */
   #makeLogger(): Logger {
     const { life } = this.machine;
     const note = (fields: object, message: string): void => {
@@ -610,7 +655,8 @@ export class SimulatedNode {
         if (message.startsWith(DAMAGED)) this.#onCorruption();
       },
       error: (fields, message) => {
-        // An application that awaited the scenario's timer can still call into a process that has crashed, and finds its disk gone.
+        // An application that awaited the scenario's timer can still call into a process that has crashed, and finds
+        // its disk gone.
         if (this.machine.life !== life) return;
         const { cause } = fields as { readonly cause?: unknown };
         if (message.startsWith("rival-incarnation") && this.#simulation.invariants.areRivalsAllowed) return;

@@ -43,7 +43,8 @@ interface StoreFacts {
  * Checks how incarnations form and end (`docs/internals/membership.md`):
  *
  * - A store belongs to one incarnation forever.
- * - All initial members hold the genesis entry before the first *open* entry is made, and hold that one before the second is made.
+ * - All initial members hold the genesis entry before the first *open* entry is made, and hold that one before the
+ *   second is made.
  * - An incarnation takes no commands before its second *open* entry.
  * - A member never discards a store that holds a command.
  */
@@ -116,7 +117,10 @@ export class StoreInvariants {
     if (store !== undefined) store.opens = store.opens.filter((index) => index < from);
   }
 
-  /** Checks a store that was discarded under the rules of provisional incarnations. A member that leaves the group may do anything with its store. */
+  /**
+   * Checks a store that was discarded under the rules of provisional incarnations. A member that leaves the group may
+   * do anything with its store.
+   */
   onSetAside(name: string, { member }: MonitorSource): void {
     const store = this.#stores.get(member);
     this.#stores.delete(member);

@@ -3,8 +3,8 @@ import type { Entry, MemberId, Term } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
 
 /**
- * The largest drift of a simulated clock from real time, in parts per million. Two clocks then differ by less than a tenth, which is the margin that
- * leases allow for.
+ * The largest drift of a simulated clock from real time, in parts per million. Two clocks then differ by less than a
+ * tenth, which is the margin that leases allow for.
  */
 export const DRIFT_PPM_MAX = 45_000;
 const MILLION = 1_000_000;
@@ -41,9 +41,10 @@ interface Stamping extends TimeSample {
  * Checks the group's time, which leaders write into the log:
  *
  * - The time never goes back from one entry to the next.
- * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry to the next. With
- *   `clock: "wall"`, it may also count from a jump.
- * - The time does not stand still between leaders: a new leader adds what passed since it received its predecessor's last entry.
+ * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry
+ *   to the next. With `clock: "wall"`, it may also count from a jump.
+ * - The time does not stand still between leaders: a new leader adds what passed since it received its predecessor's
+ *   last entry.
  */
 export class TimeInvariants {
   readonly #nowUs: () => number;
@@ -66,7 +67,11 @@ export class TimeInvariants {
     this.#fail = fail;
   }
 
-  /** A member starts or restarts. It does not know how much time passed while it was down. @param entries - its log */
+  /**
+   * A member starts or restarts. It does not know how much time passed while it was down.
+   *
+   * @param entries - its log
+   */
   onStart({ member, incarnation }: MonitorSource, entries: readonly Entry[]): void {
     this.#members.set(member, { ledTerm: undefined, held: undefined });
     const [first] = entries;

@@ -21,7 +21,10 @@ interface FollowedState {
   item?: TimelineItem | undefined;
 }
 
-/** Records the roles, faults and calls of a run for people to look at. It only observes, so it changes neither the run nor its trace. */
+/**
+ * Records the roles, faults and calls of a run for people to look at. It only observes, so it changes neither the run
+ * nor its trace.
+ */
 export class Timeline {
   readonly #nowUs: () => number;
   readonly #ended: TimelineItem[] = [];

@@ -15,7 +15,10 @@ export function writeTraceEvents(path: string, items: readonly TimelineItem[]): 
   writeFileSync(path, `{"traceEvents":[\n${lines.join(",\n")}\n]}\n`);
 }
 
-/** A node becomes a process, and its tracks become threads. Viewers drop spans that overlap within a thread, so a track may need several. */
+/**
+ * A node becomes a process, and its tracks become threads. Viewers drop spans that overlap within a thread, so a track
+ * may need several.
+ */
 function* traceEventsOf(items: readonly TimelineItem[]): Iterable<object> {
   const nodes = new Map<string, { readonly pid: number; readonly threads: Thread[] }>();
   let lastId = 0;

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 /**
- * The history of a run as lines: deliveries, timers, disk steps, applied entries, faults. Two runs of one seed must have the same hash of
- * these lines. The lines themselves are kept only if `keepLines` is set, to save memory.
+ * The history of a run as lines: deliveries, timers, disk steps, applied entries, faults. Two runs of one seed must
+ * have the same hash of these lines. The lines themselves are kept only if `keepLines` is set, to save memory.
  */
 export class Trace {
   readonly #hash = createHash("sha256");

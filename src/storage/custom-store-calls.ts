@@ -14,7 +14,10 @@ interface Call {
   readonly giveUp: () => void;
 }
 
-/** Runs one member's calls to its custom store. A store that hangs is reported, and cannot prevent the member from stopping. */
+/**
+ * Runs one member's calls to its custom store. A store that hangs is reported, and cannot prevent the member from
+ * stopping.
+ */
 export class CustomStoreCalls {
   readonly #env: Env;
   /** The group's name, for messages. */

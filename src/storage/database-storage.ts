@@ -20,7 +20,10 @@ import type {
 export interface KeyValueDatabase {
   /** Returns the value of a key. It is also called inside a transaction. */
   get(key: string): Uint8Array | undefined;
-  /** Runs `work` in a new transaction, after all earlier ones. Resolves once it is synced, or rolls back completely and rejects. */
+  /**
+   * Runs `work` in a new transaction, after all earlier ones. Resolves once it is synced, or rolls back completely and
+   * rejects.
+   */
   transaction(work: (changes: KeyValueChanges) => void): Promise<void>;
 }
 /** The writes of one transaction. */
@@ -56,8 +59,9 @@ const PIECE_BYTES = 65_536;
 const NOWHERE: LogPosition = { index: 0, term: 0 };
 
 /**
- * Turns a key-value database into the `storage` option of `join`. It keeps the logs, votes and snapshots of one node's groups
- * under the prefixes `data/`, `store/` and `user/`. If a second process opens a group there, the first one's member stops.
+ * Turns a key-value database into the `storage` option of `join`. It keeps the logs, votes and snapshots of one node's
+ * groups under the prefixes `data/`, `store/` and `user/`. If a second process opens a group there, the first one's
+ * member stops.
  *
  * @throws `bad-option`
  */

@@ -3,8 +3,8 @@ import { mosaikError } from "../env/index.ts";
 import { ChunkedBytes, type SnapshotData } from "./chunked-bytes.ts";
 
 /**
- * Bytes that can be produced again, so only their checksums are kept. Each reader produces its own copy, as far as it has read, so it should start at
- * the beginning to avoid blocking the event loop.
+ * Bytes that can be produced again, so only their checksums are kept. Each reader produces its own copy, as far as it
+ * has read, so it should start at the beginning to avoid blocking the event loop.
  */
 export class ReproducibleBytes implements SnapshotData {
   readonly #chunks: Iterable<Uint8Array>;

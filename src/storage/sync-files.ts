@@ -26,8 +26,8 @@ export interface SyncFiles {
 /** A folder on a simulated disk, as one process sees it. */
 export interface SimulatedFiles extends SyncFiles {
   /**
-   * Blocking calls take no virtual time, so their caller waits here instead, until the syncs so far would have ended. Callbacks run in order, and
-   * never after the process has died.
+   * Blocking calls take no virtual time, so their caller waits here instead, until the syncs so far would have ended.
+   * Callbacks run in order, and never after the process has died.
    */
   whenIdle(run: () => void): void;
 }

@@ -6,8 +6,8 @@ const PAUSE_MIN_MS = 1_000;
 const PAUSE_MAX_MS = 10_000;
 
 /**
- * Lists this node's consumers in its catalog entry, so that a new producer knows which ones to expect. Each update is gossiped to all nodes, so the
- * pause between updates doubles for as long as consumers keep opening and closing.
+ * Lists this node's consumers in its catalog entry, so that a new producer knows which ones to expect. Each update is
+ * gossiped to all nodes, so the pause between updates doubles for as long as consumers keep opening and closing.
  */
 export class ConsumerAdvertiser {
   readonly #directory: PeerDirectory;

@@ -30,8 +30,8 @@ export interface LocalConsumerOptions {
 }
 
 /**
- * Receives the values of a consumer. It links to the producers that its `DialingSide` selects, and puts their values into one
- * inbox.
+ * Receives the values of a consumer. It links to the producers that its `DialingSide` selects, and puts their values
+ * into one inbox.
  *
  * Backpressure: while the inbox is full, each link keeps at most one unfinished frame and is not read.
  */
@@ -47,7 +47,10 @@ export class LocalConsumer {
   readonly #dialer: DialingSide<ProducerLink>;
   /** How far the consumer has read the producers that it has no link with now. */
   readonly #progress = new SavedProgress();
-  /** Since when it wants the values of any new producer: since it was opened or, with `maxProducers`, since a slot became free. */
+  /**
+   * Since when it wants the values of any new producer: since it was opened or, with `maxProducers`, since a slot
+   * became free.
+   */
   #waitingSinceMs: number;
   #hasWarned = false;
   /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
@@ -177,7 +180,11 @@ export class LocalConsumer {
     };
   }
 
-  /** Skips a value that the codec rejects, because the next ones may be readable. @throws if the value does not lie within its frame */
+  /**
+   * Skips a value that the codec rejects, because the next ones may be readable.
+   *
+   * @throws if the value does not lie within its frame
+   */
   #readValue(reader: ByteReader, bytes: number): unknown {
     const end = reader.position + bytes;
     try {

@@ -16,7 +16,11 @@ export interface StreamContext {
   readonly connectionCap: ConnectionCap;
   /** Reports an error that neither a user function nor a peer caused. */
   readonly onBug: (cause: unknown) => void;
-  /** Links to a producer on this node, as `Endpoint.dial` does for other nodes. @throws LinkRefused */
+  /**
+   * Links to a producer on this node, as `Endpoint.dial` does for other nodes.
+   *
+   * @throws LinkRefused
+   */
   readonly dialLocal: (opening: ConsumerHello) => PeerLink;
 }
 

@@ -31,7 +31,10 @@ export interface StreamRuntime {
   readonly codec: InlineCodec<unknown>;
   readonly schema: Schema<unknown> | undefined;
   readonly matches: ((value: unknown, criteria: unknown) => boolean) | undefined;
-  /** Each stream has its own, so that its queued values keep no garbage of a busier one in memory. Definitions of 0.8.0 lack it. */
+  /**
+   * Each stream has its own, so that its queued values keep no garbage of a busier one in memory. Definitions of 0.8.0
+   * lack it.
+   */
   readonly pool?: BytePool;
 }
 
@@ -39,18 +42,20 @@ export interface StreamRuntime {
 const RUNTIME = Symbol.for("mosaik.stream/1");
 
 /**
- * Defines a stream, which carries typed values from producers to consumers on any node. Peers that use the same name share the same stream.
+ * Defines a stream, which carries typed values from producers to consumers on any node. Peers that use the same name
+ * share the same stream.
  *
  * @example
  * const Orders = defineStream<{ item: string }>("orders");
  * for await (const order of network.streams.consume(Orders)) console.log(order.item);
  *
  * @param name - at most `LIMITS.nameBytesMax` (256) bytes
- * @param options.schema - validates a value at the producer and again at each consumer, which receives the schema's output. Must
- *   be synchronous
+ * @param options.schema - validates a value at the producer and again at each consumer, which receives the schema's
+ * output. Must be synchronous
  * @param options.codec - default: MessagePack for plain data. Producer and consumer must use codecs with the same name
- * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Criteria come from peers, so
- *   they are untrusted. If it throws, the value does not match, and the first error is logged. Must be synchronous
+ * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Criteria come from
+ * peers, so they are untrusted. If it throws, the value does not match, and the first error is logged. Must be
+ * synchronous
  * @throws `bad-option`
  */
 export function defineStream<In = unknown, Out = In, Criteria = undefined>(
@@ -93,7 +98,8 @@ export function runtimeOf(stream: StreamDefinition<never, unknown, never>): Stre
 }
 
 /**
- * Checks a value before it is sent. The producer sends the value itself, because each consumer applies the schema again.
+ * Checks a value before it is sent. The producer sends the value itself, because each consumer applies the schema
+ * again.
  *
  * @throws `schema-rejected`
  */
@@ -119,7 +125,11 @@ export function matcherOf({ matches }: StreamRuntime, onProblem: (cause: unknown
   };
 }
 
-/** Appends the encoded value. If this fails, the writer is unchanged. @throws `not-encodable`, `too-large` */
+/**
+ * Appends the encoded value. If this fails, the writer is unchanged.
+ *
+ * @throws `not-encodable`, `too-large`
+ */
 export function writeValue({ name, kind = "stream", codec }: StreamRuntime, writer: ByteWriter, value: unknown): void {
   const { length: start, valueFormSeen } = writer;
   const hidden = { rejected: [value] };
@@ -147,7 +157,11 @@ function reasonOf(value: unknown, cause: unknown): string {
   return MosaikError.is(cause, "not-encodable") ? `: ${cause.message.replace(" (not-encodable)", "")}` : "";
 }
 
-/** Decodes a value of `bytes` bytes, in any form. @throws what the codec throws */
+/**
+ * Decodes a value of `bytes` bytes, in any form.
+ *
+ * @throws what the codec throws
+ */
 export function readValue({ codec, pool }: StreamRuntime, reader: ByteReader, bytes: number): unknown {
   reader.pool = pool;
   reader.valueForm = 2;

@@ -102,7 +102,8 @@ abstract class HandleBase {
   }
 
   /**
-   * Checks the options of a call and runs it within its `timeoutMs`. The work starts synchronously, and every error becomes a rejection.
+   * Checks the options of a call and runs it within its `timeoutMs`. The work starts synchronously, and every error
+   * becomes a rejection.
    */
   protected call<T>(
     method: string,

@@ -17,8 +17,8 @@
  * 7. `StreamDecoder`: decodes the value, checks the schema, and counts the values that were missed.
  * 8. `Inbox`: the queue of the consuming application, which `ConsumerHandle` reads.
  *
- * The matching cores and `delivery/` are pure. `LocalProducer` and `LocalConsumer` drive them, and `StreamRegistry` opens
- * both. docs/internals/streams.md explains the design.
+ * The matching cores and `delivery/` are pure. `LocalProducer` and `LocalConsumer` drive them, and `StreamRegistry`
+ * opens both. docs/internals/streams.md explains the design.
  */
 export { haveSameContent } from "./compare-options.ts";
 export type { StreamContext, StreamCounters } from "./context.ts";

@@ -10,7 +10,9 @@ export const STREAM_PROTOCOL = "mosaik/stream/1";
 
 /** The kinds of frames. Only producers send frames. */
 export const STREAM_FRAME = {
-  /** Admits the consumer. It names the substream and the next sequence there. It is the first frame, and is sent once. */
+  /**
+   * Admits the consumer. It names the substream and the next sequence there. It is the first frame, and is sent once.
+   */
   accept: 16,
   /**
    * Values with contiguous sequences: the sequence of the first one (varint), then each value behind its length (u32).

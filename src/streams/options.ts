@@ -27,7 +27,11 @@ export interface CheckedConsumerOptions {
 const LAGGING: readonly Lagging[] = ["disconnect", "drop-oldest", "drop-newest", "wait"];
 const QUEUED_MAX = 1_000_000;
 
-/** Checks the options and adds the defaults. @throws `bad-option` */
+/**
+ * Checks the options and adds the defaults.
+ *
+ * @throws `bad-option`
+ */
 export function checkProducerOptions<In>(options: ProducerOptions<In>): CheckedProducerOptions {
   checkFields(options, "options", [
     "require",
@@ -58,7 +62,11 @@ export function checkProducerOptions<In>(options: ProducerOptions<In>): CheckedP
   };
 }
 
-/** Checks the options and adds the defaults. `criteria` is checked elsewhere. @throws `bad-option` */
+/**
+ * Checks the options and adds the defaults. `criteria` is checked elsewhere.
+ *
+ * @throws `bad-option`
+ */
 export function checkConsumerOptions(options: ConsumerOptions<unknown>): CheckedConsumerOptions {
   if (typeof options === "function") {
     throw badOption("options", "must be an object; read values with `for await (const value of consumer)`");

@@ -26,7 +26,9 @@ export type ProducerOptions<In> = {
   readonly maxConsumers?: number | undefined;
   /** The maximum number of values queued per consumer. Its link buffers about 512 KiB more. Default 1,024. */
   readonly maxQueued?: number | undefined;
-  /** The maximum number of bytes queued per consumer. A larger value is accepted if the queue is empty. Default 8 MiB. */
+  /**
+   * The maximum number of bytes queued per consumer. A larger value is accepted if the queue is empty. Default 8 MiB.
+   */
   readonly maxQueuedBytes?: number | undefined;
   /** What to do when a consumer's queue is full. Default `disconnect`. */
   readonly lagging?: Lagging | undefined;
@@ -55,7 +57,8 @@ export type ConsumerOptions<Criteria> = Options<{
   /** The maximum number of producers to connect to. Default: all. */
   maxProducers: number;
   /**
-   * Scores a producer. The consumer keeps those with the highest scores, and switches when a clearly better one appears.
+   * Scores a producer. The consumer keeps those with the highest scores, and switches when a clearly better one
+   * appears.
    */
   prefer: (peer: Peer) => number;
   /**
@@ -64,7 +67,8 @@ export type ConsumerOptions<Criteria> = Options<{
    */
   maxQueued: number;
   /**
-   * What to do with a value that cannot be decoded or fails the schema: skip it and count it as missed (the default), or disconnect from that producer.
+   * What to do with a value that cannot be decoded or fails the schema: skip it and count it as missed (the default),
+   * or disconnect from that producer.
    */
   onInvalid: "skip" | "disconnect";
   /** How many producers must be connected for the consumer to be online. Default: none, so it is online immediately. */
@@ -74,8 +78,8 @@ export type ConsumerOptions<Criteria> = Options<{
 /** The streams of this node. */
 export interface Streams {
   /**
-   * Opens a producer, which sends values to a stream's consumers. A second call for the same stream returns another handle to the same producer,
-   * so the definition and options must be the same.
+   * Opens a producer, which sends values to a stream's consumers. A second call for the same stream returns another
+   * handle to the same producer, so the definition and options must be the same.
    *
    * @example
    * const orders = network.streams.produce(Orders);
@@ -88,8 +92,8 @@ export interface Streams {
    */
   produce<In, Out, Criteria>(stream: StreamDefinition<In, Out, Criteria>, options?: ProducerOptions<In>): Producer<In>;
   /**
-   * Opens a consumer, which receives values from a stream's producers. Earlier values are not replayed, so await `when.subscribed()` to know that
-   * values can arrive. Each consumer has separate links and a separate queue.
+   * Opens a consumer, which receives values from a stream's producers. Earlier values are not replayed, so await
+   * `when.subscribed()` to know that values can arrive. Each consumer has separate links and a separate queue.
    *
    * @example
    * await using orders = network.streams.consume(Orders);
@@ -142,8 +146,8 @@ export type StreamWhen = {
    */
   subscribed(rule?: PeerCount & Deadline): Promise<void>;
   /**
-   * The opposite of `subscribed`: resolves once no connected peer matches the rule, or fewer than `minimumOf` do. Like `offline`, it also resolves when
-   * the handle closes. A peer satisfies `maxRttMs` until it has been measured.
+   * The opposite of `subscribed`: resolves once no connected peer matches the rule, or fewer than `minimumOf` do. Like
+   * `offline`, it also resolves when the handle closes. A peer satisfies `maxRttMs` until it has been measured.
    */
   unsubscribed(rule?: PeerCount & Deadline): Promise<void>;
 };
@@ -157,8 +161,8 @@ export interface Producer<In> extends Handle {
   readonly consumers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits while the producer is offline
-   * or full, by default forever.
+   * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits
+   * while the producer is offline or full, by default forever.
    *
    * @example
    * await orders.send({ item: "tea" }, { timeoutMs: 5_000 });
@@ -170,7 +174,8 @@ export interface Producer<In> extends Handle {
   send(value: In, options?: Deadline): Promise<void>;
   /**
    * Sends each value in order, as `send` does. The next value is taken from the iterable once the previous one is
-   * queued. An error ends the call, but earlier values are still sent, and `details.applied` counts them. `timeoutMs` applies to each value.
+   * queued. An error ends the call, but earlier values are still sent, and `details.applied` counts them. `timeoutMs`
+   * applies to each value.
    */
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void>;
   /**
@@ -187,7 +192,8 @@ export interface Producer<In> extends Handle {
  * over one consumer share its values; to give each loop every value, open several consumers. `close` drops the unread
  * values, and ends all loops.
  *
- * Without a rule, a new consumer's `when.subscribed()` also waits up to a second for all producers that its node already knows.
+ * Without a rule, a new consumer's `when.subscribed()` also waits up to a second for all producers that its node
+ * already knows.
  */
 export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
   readonly isOnline: boolean;
@@ -200,8 +206,9 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
    */
   receive(options?: Deadline): Promise<Out>;
   /**
-   * Takes the next message without waiting, or returns `undefined` if none has arrived. Waiting `receive` calls and loops are served first. Values arrive
-   * only between event-loop ticks, so polling in a synchronous loop never sees a new one.
+   * Takes the next message without waiting, or returns `undefined` if none has arrived. Waiting `receive` calls and
+   * loops are served first. Values arrive only between event-loop ticks, so polling in a synchronous loop never sees a
+   * new one.
    *
    * @throws `closed`
    */
@@ -219,7 +226,8 @@ export type Message<Out> = {
   readonly value: Out;
   readonly from: PeerId;
   /**
-   * Increases by one with each value from that producer that matches the consumer's criteria. The starting number is arbitrary.
+   * Increases by one with each value from that producer that matches the consumer's criteria. The starting number is
+   * arbitrary.
    */
   readonly sequence: number;
   /**

@@ -1,5 +1,6 @@
 /**
- * `mosaik/tdx`: tickets that prove which software a peer runs in an Intel TDX guest, and images whose measurements are known in advance.
+ * `mosaik/tdx`: tickets that prove which software a peer runs in an Intel TDX guest, and images whose measurements are
+ * known in advance.
  *
  * - `quote/`: the layout of a quote, and its verification up to Intel's root.
  * - `ticket/`: getting a quote from the kernel, the ticket that carries it, and its validator.

@@ -21,7 +21,10 @@ export function wrongUsage(message: string): CliFailure {
   return new CliFailure(EXIT.usage, "usage", message);
 }
 
-/** Converts any error to a failure. Library errors are recognized by their fields, because this file does not load the library. */
+/**
+ * Converts any error to a failure. Library errors are recognized by their fields, because this file does not load the
+ * library.
+ */
 export function failureOf(error: unknown): CliFailure {
   if (error instanceof CliFailure) return error;
   if (isWrongSetting(error)) return wrongUsage(error.message);

@@ -1,5 +1,6 @@
 /**
- * What a command reads, prints and exits with. The backup engine reports through it too, because its failures and progress are the command's.
+ * What a command reads, prints and exits with. The backup engine reports through it too, because its failures and
+ * progress are the command's.
  *
  * It does not load the library, so that a command starts quickly.
  */

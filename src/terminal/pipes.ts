@@ -9,7 +9,10 @@ import { wrongUsage } from "./cli-failure.ts";
 const CHECK_FOR_READER_MS = 50;
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
 
-/** The descriptor that a path such as `/dev/stdout` or `/dev/fd/63` stands for. It is used directly, because a socket cannot be opened by its path. */
+/**
+ * The descriptor that a path such as `/dev/stdout` or `/dev/fd/63` stands for. It is used directly, because a socket
+ * cannot be opened by its path.
+ */
 function descriptorOf(path: string): number | undefined {
   if (STANDARD.includes(path)) return STANDARD.indexOf(path);
   const [, digits] = /^\/(?:dev|proc\/self)\/fd\/(\d{1,9})$/.exec(path) ?? [];
@@ -45,7 +48,11 @@ function isPolled(stats: Stats): boolean {
   return stats.isFIFO() || stats.isSocket();
 }
 
-/** Reads a path for which `isPipe` is true. @throws errors of the file system; an `AbortError` */
+/**
+ * Reads a path for which `isPipe` is true.
+ *
+ * @throws errors of the file system; an `AbortError`
+ */
 export async function* readPipe(path: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
   yield* addAbortSignal(signal, isStandardInput(path) ? process.stdin : openToRead(path));
 }
@@ -75,7 +82,11 @@ function openToRead(path: string): Readable {
   return isPolled(fstatSync(fd)) ? new Socket({ fd, writable: false }) : createReadStream(path, { fd });
 }
 
-/** Opens a path for which `isPipe` is true. A named pipe opens once it has a reader. @throws errors of the file system; an `AbortError` */
+/**
+ * Opens a path for which `isPipe` is true. A named pipe opens once it has a reader.
+ *
+ * @throws errors of the file system; an `AbortError`
+ */
 export async function openToWrite(path: string, signal: AbortSignal): Promise<Writable> {
   if (isStandardOutput(path)) return process.stdout;
   const fd = descriptorOf(path) ?? (await openNamedPipe(path, signal));

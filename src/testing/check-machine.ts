@@ -49,23 +49,24 @@ interface Step {
 }
 
 /**
- * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states after each. Halfway through,
- * one replica is restored from a snapshot. Both get the same commands, group times and `context.random`, but different system clocks, time zones,
- * default locales and platform random numbers.
+ * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states
+ * after each. Halfway through, one replica is restored from a snapshot. Both get the same commands, group times and
+ * `context.random`, but different system clocks, time zones, default locales and platform random numbers.
  *
  * @example
  * checkMachine(machine, { commands: (random) => ({ add: Math.floor(random() * 10) }), queries: () => "value" });
  *
- * @param machine - with `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`. That skips batches that
- *   throw or read `Math.random`, or `Date` across different times, and ignores the order of snapshot chunks unless there is a `sync`. With
- *   `concurrentSnapshots`, snapshots are read while commands run
+ * @param machine - with `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match
+ * `apply`. That skips batches that throw or read `Math.random`, or `Date` across different times, and ignores the order
+ * of snapshot chunks unless there is a `sync`. With `concurrentSnapshots`, snapshots are read while commands run
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
- * @param options.queries - generates a query, which both replicas answer after each command. Only this reveals a field that `snapshot` omits, or a
- *   query that changes the state. Leave out queries that read the clock, because they see the real time
+ * @param options.queries - generates a query, which both replicas answer after each command. Only this reveals a field
+ * that `snapshot` omits, or a query that changes the state. Leave out queries that read the clock, because they see the
+ * real time
  * @param options.runs - the number of commands. Default: 500
  * @param options.seed - the same seed produces the same commands. Default: 1
- * @throws an error that names the first command that had different effects on the replicas, threw anything other than a `Rejection`, or was rejected
- *   after changing the state; `bad-option`
+ * @throws an error that names the first command that had different effects on the replicas, threw anything other than a
+ * `Rejection`, or was rejected after changing the state; `bad-option`
  */
 export function checkMachine<Definition extends AnyMachine, Name extends string = never>(
   machine: Definition,
@@ -326,7 +327,10 @@ class MachineCheck {
   }
 }
 
-/** Replicas that share one object differ in ways that do not point to the cause. Sharing is harmless without state, so it only explains a failure. */
+/**
+ * Replicas that share one object differ in ways that do not point to the cause. Sharing is harmless without state, so
+ * it only explains a failure.
+ */
 function sharingHint(machine: AnyMachine): string {
   const state: unknown = machine.state();
   if (typeof state !== "object" || state === null || state !== machine.state()) return "";
@@ -352,7 +356,10 @@ function resultOf(outcome: CommandOutcome): unknown {
   return outcome.type === "applied" ? outcome.result : undefined;
 }
 
-/** Waits until the clock advances, so that a state machine that reads the system clock sees a different time on the second copy. */
+/**
+ * Waits until the clock advances, so that a state machine that reads the system clock sees a different time on the
+ * second copy.
+ */
 function nextMillisecond(): void {
   const { clock } = realEnv();
   const start = clock.wallMs();

@@ -57,7 +57,10 @@ function asStored(answer: RecordedAnswer): RecordedAnswer {
   return decodeMessagePack(encodeSorted(answer), 2) as RecordedAnswer;
 }
 
-/** Encodes a value, whatever the order of its objects' keys. A result need not be plain data, so an instance counts as its own fields. */
+/**
+ * Encodes a value, whatever the order of its objects' keys. A result need not be plain data, so an instance counts as
+ * its own fields.
+ */
 export function encodeSorted(value: unknown): Uint8Array {
   return encodeMessagePack(sortKeys(value, []), 2).bytes;
 }
@@ -75,7 +78,10 @@ function sortKeys(value: unknown, parents: readonly object[]): unknown {
   return Object.fromEntries(fields.sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, item]) => [key, inner(item)]));
 }
 
-/** The first difference between two decoded values. The order of an object's keys is ignored, but not that of a `Map` or `Set`. */
+/**
+ * The first difference between two decoded values. The order of an object's keys is ignored, but not that of a `Map` or
+ * `Set`.
+ */
 export function findDifference(path: string, one: unknown, other: unknown): ValueDifference | undefined {
   if (!isContainer(one) || !isContainer(other) || tagOf(one) !== tagOf(other)) {
     const areDates = types.isDate(one) && types.isDate(other);

@@ -16,27 +16,31 @@ import { checkMs, START_MS } from "./local-machine.ts";
 import { LocalLog, MachineCopy } from "./machine-copy.ts";
 
 /**
- * A group of collections without a network. Its only member is always online and the leader. `export`, `recover`, `removeVoter` and
- * `transferLeadership` fail, because they need a network.
+ * A group of collections without a network. Its only member is always online and the leader. `export`, `recover`,
+ * `removeVoter` and `transferLeadership` fail, because they need a network.
  */
 export interface LocalCollections extends CollectionGroup {
   /** Advances the group's time, which expires entries, renews leases, and ends the delays of jobs. */
   advance(ms: number): Promise<void>;
-  /** Cancels all subscriptions and pending waits, and aborts running jobs. To let those finish, close their worker first. */
+  /**
+   * Cancels all subscriptions and pending waits, and aborts running jobs. To let those finish, close their worker
+   * first.
+   */
   close(options?: Deadline): Promise<void>;
 }
 
 /**
  * Opens collections in a unit test, without a network.
  *
- * `update` only validates its options, and `leave` closes the group. `export`, `recover`, `removeVoter` and `transferLeadership` fail, because
- * they need a network.
+ * `update` only validates its options, and `leave` closes the group. `export`, `recover`, `removeVoter` and
+ * `transferLeadership` fail, because they need a network.
  *
  * @example
  * const stock = localCollections().collection(defineMap<string, number>("stock"));
  * await stock.set("tea", 3);
  *
- * @param options.startMs - the time at the start, in ms since 1970. Pass `Date.now()` if your code computes `expiresAt` from it. Default: the start of 2026
+ * @param options.startMs - the time at the start, in ms since 1970. Pass `Date.now()` if your code computes `expiresAt`
+ * from it. Default: the start of 2026
  * @throws `bad-option`
  */
 export function localCollections(options: Options<{ startMs: number }> = {}): LocalCollections {

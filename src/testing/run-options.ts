@@ -6,7 +6,11 @@ export type Generate = (random: () => number) => unknown;
 
 type RunOptions = Options<{ runs: number; seed: number; queries: Generate }> & { readonly commands: Generate };
 
-/** Validates the options of `checkMachine` and `recordHistory`. @throws `bad-option` */
+/**
+ * Validates the options of `checkMachine` and `recordHistory`.
+ *
+ * @throws `bad-option`
+ */
 export function checkRunOptions(options: RunOptions): RunOptions & { readonly seed: number } {
   checkFields(options, "options", ["runs", "seed", "commands", "queries"]);
   const { runs, commands, queries } = options;

@@ -14,7 +14,11 @@ export interface SnapshotReading {
   readonly rule: string;
   /** @returns false if there is none left */
   readChunk(): boolean;
-  /** Reads the rest. @returns undefined if a command has aborted it, after which a member would take another */
+  /**
+   * Reads the rest.
+   *
+   * @returns undefined if a command has aborted it, after which a member would take another
+   */
   finish(): readonly Uint8Array[] | undefined;
 }
 

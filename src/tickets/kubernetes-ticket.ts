@@ -13,8 +13,9 @@ const REQUEST_MS_MAX = 5_000;
 const ACCOUNT_SUBJECT = /^system:serviceaccount:([a-z0-9][a-z0-9-]*):([a-z0-9][a-z0-9.-]*)$/;
 
 /**
- * Requests a token for the pod's service account, with `mosaik:<peer-id>` as its only audience, so it is useless to other peers and grants no access
- * to the API server. The account needs permission to create `serviceaccounts/token` for itself. `jwtValidator` validates the ticket.
+ * Requests a token for the pod's service account, with `mosaik:<peer-id>` as its only audience, so it is useless to
+ * other peers and grants no access to the API server. The account needs permission to create `serviceaccounts/token`
+ * for itself. `jwtValidator` validates the ticket.
  *
  * @throws `bad-option`
  */

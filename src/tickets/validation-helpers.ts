@@ -29,7 +29,9 @@ export function parseJsonObject(text: string): JsonObject | undefined {
   }
 }
 
-/** The minimum is from RFC 7518, section 3.3. The maximums keep an unauthenticated peer's key from making checks slow. */
+/**
+ * The minimum is from RFC 7518, section 3.3. The maximums keep an unauthenticated peer's key from making checks slow.
+ */
 export function isSoundRsaKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): boolean {
   const { modulusLength: bits = 0, publicExponent: exponent = 0n } = asymmetricKeyDetails ?? {};
   return asymmetricKeyType === "rsa" && bits >= 2_048 && bits <= 8_192 && exponent >= 3n && exponent <= 0xffff_ffffn;
@@ -46,7 +48,11 @@ export function checkOptionalText(option: string, value: unknown): string | unde
   return value === undefined ? undefined : checkText(option, value);
 }
 
-/** Rejects an empty list, because it could mean either "all" or "none". @throws `bad-option` */
+/**
+ * Rejects an empty list, because it could mean either "all" or "none".
+ *
+ * @throws `bad-option`
+ */
 export function checkOptionalTexts(option: string, value: unknown): readonly string[] | undefined {
   if (value === undefined) return undefined;
   const texts = asList(value).map((text) => checkText(option, text));

@@ -2,8 +2,9 @@ import { LIMITS } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /**
- * The peers whose messages may be getting lost, because their link broke or never opened. The loss is reported again when it can grow no further, since
- * a subscriber that reloaded its data at the break has missed what was published since.
+ * The peers whose messages may be getting lost, because their link broke or never opened. The loss is reported again
+ * when it can grow no further, since a subscriber that reloaded its data at the break has missed what was published
+ * since.
  */
 export class BrokenLinks {
   readonly #peers = new Set<PeerId>();
@@ -26,7 +27,11 @@ export class BrokenLinks {
     if (this.#isAdvertised(peer) && this.#peers.size < LIMITS.streamProgressMax) this.#peers.add(peer);
   }
 
-  /** A link has opened, which reports the loss once the peer has confirmed the interests. @returns whether there may have been one */
+  /**
+   * A link has opened, which reports the loss once the peer has confirmed the interests.
+   *
+   * @returns whether there may have been one
+   */
   onLinked(peer: PeerId): boolean {
     return this.#peers.delete(peer);
   }

@@ -4,7 +4,10 @@ export interface Selector {
   readonly isPrefix: boolean;
 }
 
-/** Finds the selectors that match a channel, with one lookup for the channel and one for each distinct length of the prefixes. */
+/**
+ * Finds the selectors that match a channel, with one lookup for the channel and one for each distinct length of the
+ * prefixes.
+ */
 export class ChannelIndex<T extends Selector> {
   readonly #channels = new Map<string, T>();
   readonly #prefixesByLength = new Map<number, Map<string, T>>();

@@ -29,7 +29,10 @@ export class Confirmations {
   /** Oldest first. They share one timer. */
   readonly #waiting = new LinkedList<Waiting>();
   #timer: Timer | undefined;
-  /** The peers that were late or lost their link. They are not waited for, because one dead node would delay every call by a second. */
+  /**
+   * The peers that were late or lost their link. They are not waited for, because one dead node would delay every call
+   * by a second.
+   */
   readonly #overdue = new Set<PeerId>();
   #startedId = 0;
   #isDiscovering = true;
@@ -60,7 +63,10 @@ export class Confirmations {
     return !this.#awaitsLinks && [...links].every(([id, { sender }]) => sender.hasInterests || this.#overdue.has(id));
   }
 
-  /** Calls `resolve` when the peers have confirmed this interest, or are late. The returned function ends the wait early. */
+  /**
+   * Calls `resolve` when the peers have confirmed this interest, or are late. The returned function ends the wait
+   * early.
+   */
   wait(id: number, resolve: () => void): () => void {
     const waiting = { id, resolve, untilMs: this.#nowMs + LIMITS.subscribeWaitMs };
     if (id <= this.#confirmedId) {

@@ -10,15 +10,16 @@ const RUNTIME = Symbol.for("mosaik.topic/1");
 export const STREAM_PREFIX = "topic:";
 
 /**
- * Defines a topic, which is a family of pub/sub channels with one value type. Peers that use the same name share the same topic.
+ * Defines a topic, which is a family of pub/sub channels with one value type. Peers that use the same name share the
+ * same topic.
  *
  * @example
  * const chat = network.topics.open(defineTopic<string>("chat"));
  * await chat.publish("room/42", "hello");
  *
  * @param name - at most 250 bytes
- * @param options.schema - validates a value at the publisher and again at each subscribing node, which receives the schema's output. Must be
- *   synchronous
+ * @param options.schema - validates a value at the publisher and again at each subscribing node, which receives the
+ * schema's output. Must be synchronous
  * @param options.codec - default: MessagePack for plain data. All nodes must use codecs with the same name
  * @throws `bad-option`
  */

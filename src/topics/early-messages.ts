@@ -3,8 +3,8 @@ import type { PeerId } from "../identity/index.ts";
 import type { LinkSender } from "./link-sender.ts";
 
 /**
- * What a node publishes while it is still connecting to the peers of a topic that it has just opened. Each of them gets these messages once it has sent
- * its interests, so that a script can publish and close without waiting for its links.
+ * What a node publishes while it is still connecting to the peers of a topic that it has just opened. Each of them gets
+ * these messages once it has sent its interests, so that a script can publish and close without waiting for its links.
  */
 export class EarlyMessages {
   readonly #messages: { readonly channel: string; readonly encoded: Uint8Array }[] = [];

@@ -3,7 +3,10 @@ import { LIMITS } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { TopicMesh } from "./mesh.ts";
 
-/** Decides whether a node that has just opened a topic is still connecting. A quick refusal ends that, but silence does not. */
+/**
+ * Decides whether a node that has just opened a topic is still connecting. A quick refusal ends that, but silence does
+ * not.
+ */
 export class FirstLinks {
   readonly #directory: PeerDirectory;
   readonly #mesh: Pick<TopicMesh, "links" | "pending">;
@@ -19,7 +22,11 @@ export class FirstLinks {
     this.#topic = topic;
   }
 
-  /** Must be called every few milliseconds. @param ageMs - the time since the topic was opened */
+  /**
+   * Must be called every few milliseconds.
+   *
+   * @param ageMs - the time since the topic was opened
+   */
   arePending(ageMs: number): boolean {
     const { isJoining, isBootstrapped } = this.#directory;
     const { links, pending } = this.#mesh;

@@ -141,7 +141,10 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
   }
 }
 
-/** Not a generator, whose `return` would wait for the next message, and so would leak the subscription of a quiet channel. */
+/**
+ * Not a generator, whose `return` would wait for the next message, and so would leak the subscription of a quiet
+ * channel.
+ */
 function messagesOf<T>(this: Promise<Subscription<T>>): AsyncIterator<T> {
   let messages: AsyncIterator<T> | undefined;
   const open = async (): Promise<AsyncIterator<T>> => {

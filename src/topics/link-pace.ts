@@ -3,13 +3,15 @@ import type { ConsumerQueue } from "../streams/index.ts";
 
 /** Publishers wait while this share of a link's queue is filled. */
 const FILLED = 1 / 2;
-/** A link keeps up if it sends this share of its queue within `STEP_MS`. That is 8 MiB or 32,768 messages per second. */
+/**
+ * A link keeps up if it sends this share of its queue within `STEP_MS`. That is 8 MiB or 32,768 messages per second.
+ */
 const STEP = 1 / 8;
 const STEP_MS = 500;
 
 /**
- * Slows publishers to the speed of a link, as long as that link keeps up. One that does not costs them a single wait. Its queue then drops the
- * oldest messages, until the link keeps up again or the queue is empty.
+ * Slows publishers to the speed of a link, as long as that link keeps up. One that does not costs them a single wait.
+ * Its queue then drops the oldest messages, until the link keeps up again or the queue is empty.
  */
 export class LinkPace {
   readonly #queue: ConsumerQueue;

@@ -8,7 +8,10 @@ import { type AcceptDecision, CLOSE, DecodeError } from "../wire/index.ts";
 import { encodeTopicHello, TOPIC_FRAME, TOPIC_PROTOCOL, type TopicHello } from "./messages.ts";
 import type { TopicLink } from "./topic-link.ts";
 
-/** The node with the lower id dials. The other one dials after this time, because it may be reachable in only one direction. */
+/**
+ * The node with the lower id dials. The other one dials after this time, because it may be reachable in only one
+ * direction.
+ */
 const FALLBACK_DIAL_MS = 500;
 const NOTHING = new Uint8Array(0);
 const DUPLICATE = "the nodes already have a link";
@@ -22,13 +25,20 @@ export interface TopicMeshOptions {
   readonly require: AdmissionRule;
   /** Called when both ends have admitted each other. */
   readonly open: (link: PeerLink) => TopicLink;
-  /** Called when a link that was opened has ended. @param isClean - no message of the peer was lost unnoticed, or it no longer matters */
+  /**
+   * Called when a link that was opened has ended.
+   *
+   * @param isClean - no message of the peer was lost unnoticed, or it no longer matters
+   */
   readonly onLost: (id: PeerId, isClean: boolean) => void;
   /** Called when `links` or `pending` may have changed. */
   readonly onChange: () => void;
 }
 
-/** Keeps one link to each peer that has opened the topic and satisfies the rule. Both ends apply their rule, whichever of them dials. */
+/**
+ * Keeps one link to each peer that has opened the topic and satisfies the rule. Both ends apply their rule, whichever
+ * of them dials.
+ */
 export class TopicMesh {
   readonly links = new Map<PeerId, TopicLink>();
   isClosed = false;
@@ -162,7 +172,10 @@ export class TopicMesh {
     void link.close(code, reason);
   }
 
-  /** Makes this the link to its peer. If both nodes have dialed, both keep the link of the lower id. Otherwise the newer link wins. */
+  /**
+   * Makes this the link to its peer. If both nodes have dialed, both keep the link of the lower id. Otherwise the newer
+   * link wins.
+   */
   #adopt(link: PeerLink): boolean {
     const { context, open, onChange } = this.#options;
     const id = link.remoteId;

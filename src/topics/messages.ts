@@ -39,7 +39,10 @@ export function decodeTopicHello(bytes: Uint8Array): TopicHello {
   return { topic: reader.id(), codec: reader.text(LIMITS.nameBytesMax) };
 }
 
-/** What all subscriptions of a node with the same selector ask of its peers. Ids only grow, so a late message never reaches a later interest. */
+/**
+ * What all subscriptions of a node with the same selector ask of its peers. Ids only grow, so a late message never
+ * reaches a later interest.
+ */
 export interface Interest extends Selector {
   readonly id: number;
 }

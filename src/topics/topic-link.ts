@@ -26,13 +26,19 @@ export interface TopicLinkOptions {
   readonly onProgress: () => void;
 }
 
-/** The admitted link to one peer. It keeps the peer informed of this node's interests, which bypass the queue of messages and are never dropped. */
+/**
+ * The admitted link to one peer. It keeps the peer informed of this node's interests, which bypass the queue of
+ * messages and are never dropped.
+ */
 export class TopicLink {
   readonly sender: LinkSender;
   readonly receiver: LinkReceiver;
   readonly sinceMs: number;
   readonly #options: TopicLinkOptions;
-  /** The changes that are not sent yet. A removal cancels its addition, so a stalled link holds no more than the interests themselves. */
+  /**
+   * The changes that are not sent yet. A removal cancels its addition, so a stalled link holds no more than the
+   * interests themselves.
+   */
   readonly #added: Map<number, Interest>;
   readonly #removed: number[] = [];
   /** The first frame is sent even without interests, because the peer's first `publish` waits for it. */

@@ -1,5 +1,6 @@
 /**
- * Publishes calls, jobs, commands and stream sends on `node:diagnostics_channel`. `docs/guides/tracing.md` describes the channels.
+ * Publishes calls, jobs, commands and stream sends on `node:diagnostics_channel`. `docs/guides/tracing.md` describes
+ * the channels.
  *
  * Hot paths check `isActive` before they build a message, so tracing allocates nothing without a subscriber.
  */

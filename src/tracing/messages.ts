@@ -4,8 +4,8 @@ import type { PeerId } from "../identity/index.ts";
  * What all messages on mosaik's tracing channels have. All events of one operation get the same object.
  *
  * - A handler that returns after its call was aborted or timed out fails with the reason of its `signal`.
- * - Subscribers do not change the order of results, or which rejections count as unhandled. As on any channel, an exception in a subscriber is
- *   uncaught.
+ * - Subscribers do not change the order of results, or which rejections count as unhandled. As on any channel, an
+ *   exception in a subscriber is uncaught.
  */
 export interface TraceMessage {
   /** Why the operation failed. It is set before the `error` event. */
@@ -15,7 +15,8 @@ export interface TraceMessage {
 /**
  * The W3C trace context of a call, in the format of the HTTP headers with the same names.
  *
- * Both nodes validate it, and a call continues without an invalid value, as the standard requires. `tracestate` may have up to 512 characters.
+ * Both nodes validate it, and a call continues without an invalid value, as the standard requires. `tracestate` may
+ * have up to 512 characters.
  */
 export interface TraceContext {
   traceparent?: string | undefined;
@@ -42,13 +43,16 @@ export interface HandlerTrace extends TraceMessage {
   /** The size of the encoded request. */
   readonly requestBytes: number;
   /**
-   * Set this in `start` to run the handler in a context, if your tracer does not expose an `AsyncLocalStorage` for `bindStore`. It must call
-   * `handler` before it returns.
+   * Set this in `start` to run the handler in a context, if your tracer does not expose an `AsyncLocalStorage` for
+   * `bindStore`. It must call `handler` before it returns.
    */
   runInContext?: ((handler: () => void) => void) | undefined;
 }
 
-/** The message of the tracing channel `mosaik.add`: one `add`, `addMany` or `run` of a queue. It ends immediately, and `mosaik.command` covers the write. */
+/**
+ * The message of the tracing channel `mosaik.add`: one `add`, `addMany` or `run` of a queue. It ends immediately, and
+ * `mosaik.command` covers the write.
+ */
 export interface AddTrace extends TraceMessage {
   readonly queue: string;
   /** Fill this in `start` to store it with the jobs. Invalid values are not stored. */
@@ -64,7 +68,10 @@ export interface JobTrace extends TraceMessage, Pick<HandlerTrace, "runInContext
   readonly traceContext: Readonly<TraceContext>;
 }
 
-/** The message of the tracing channel `mosaik.command`: one `execute`, `executeMany`, `feed` or `feedMany`, or one attempt at a collection write. */
+/**
+ * The message of the tracing channel `mosaik.command`: one `execute`, `executeMany`, `feed` or `feedMany`, or one
+ * attempt at a collection write.
+ */
 export interface CommandTrace extends TraceMessage {
   readonly group: string;
   /** The name of the first command, or `apply` if it has none. For a collection write, the name of the collection. */

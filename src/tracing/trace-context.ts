@@ -7,7 +7,10 @@ const TRACEPARENT = /^(?!ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}
 const ENTRY = /^(?:[\da-z][\da-z_*/@-]{0,255}=(?:(?![,=])[ -~]){1,256})?$/;
 const ENTRIES_MAX = 32;
 
-/** Returns a copy of a context, or an empty one if its `traceparent` is invalid, because `tracestate` means nothing without it. */
+/**
+ * Returns a copy of a context, or an empty one if its `traceparent` is invalid, because `tracestate` means nothing
+ * without it.
+ */
 export function validTraceContext({ traceparent, tracestate }: Readonly<TraceContext>): TraceContext {
   if (typeof traceparent !== "string" || !TRACEPARENT.test(traceparent)) return {};
   return isTraceState(tracestate) ? { traceparent, tracestate } : { traceparent };

@@ -12,9 +12,10 @@ export interface Span<M extends TraceMessage> {
 /**
  * Publishes the five events of a `TracingChannel`.
  *
- * It does not use `tracePromise`, which returns a different promise. That one settles a microtask later, so results could change their order, and its
- * rejection would be unhandled even where the library has marked the original as handled. Watching the original would hide real unhandled
- * rejections instead. So the operation itself reports its outcome to a `Span`.
+ * It does not use `tracePromise`, which returns a different promise. That one settles a microtask later, so results
+ * could change their order, and its rejection would be unhandled even where the library has marked the original as
+ * handled. Watching the original would hide real unhandled rejections instead. So the operation itself reports its
+ * outcome to a `Span`.
  */
 export class Tracer<M extends TraceMessage> {
   readonly #start: Channel;
@@ -42,7 +43,10 @@ export class Tracer<M extends TraceMessage> {
     );
   }
 
-  /** Runs the synchronous part of an operation between `start` and `end`. `work` must either throw or eventually end the span. */
+  /**
+   * Runs the synchronous part of an operation between `start` and `end`. `work` must either throw or eventually end the
+   * span.
+   */
   trace<R>(message: M, work: (span: Span<M>) => R): R {
     return this.#start.runStores(message, () => {
       const span = this.#openSpan(message);
@@ -57,14 +61,20 @@ export class Tracer<M extends TraceMessage> {
     }) as R;
   }
 
-  /** Binds deferred work to the current async context while there are subscribers, so that they attribute it to the right caller. */
+  /**
+   * Binds deferred work to the current async context while there are subscribers, so that they attribute it to the
+   * right caller.
+   */
   keepContext<R>(work: () => R): () => R {
     if (!this.isActive) return work;
     const context = new CapturedContext();
     return () => context.run(work);
   }
 
-  /** The outcome is published in a microtask, so subscribers run in the operation's async context, and never in the middle of the library's work. */
+  /**
+   * The outcome is published in a microtask, so subscribers run in the operation's async context, and never in the
+   * middle of the library's work.
+   */
   #openSpan(message: Span<M>["message"]): Span<M> {
     let settle: (failure?: { readonly error: unknown }) => void;
     const outcome = new Promise<{ readonly error: unknown } | undefined>((resolve) => {

@@ -34,7 +34,10 @@ export function formatAddress(host: string, port: number): Address {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** True for an IP address of the loopback interface. No name counts, not even `localhost`, because a resolver may map it to any address. */
+/**
+ * True for an IP address of the loopback interface. No name counts, not even `localhost`, because a resolver may map it
+ * to any address.
+ */
 export function isLoopback(host: string): boolean {
   return host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
@@ -44,15 +47,18 @@ export function isLoopbackAddress(address: Address): boolean {
   return isLoopback(parseAddress(address)?.host ?? "");
 }
 
-/** The name in `srv:name`, which stands for the targets of an SRV record. Undefined for any other text, such as `srv:7000`. */
+/**
+ * The name in `srv:name`, which stands for the targets of an SRV record. Undefined for any other text, such as
+ * `srv:7000`.
+ */
 export function serviceNameOf(text: Address): string | undefined {
   const name = text.slice("srv:".length);
   return text.startsWith("srv:") && name.length <= 253 && /^[\w-]+(\.[\w-]+)+\.?$/.test(name) ? name : undefined;
 }
 
 /**
- * Parses `<peer-id>@host:port`, `host:port` or `srv:name`. Without an id, the handshake supplies it. Returns undefined for any other
- * text.
+ * Parses `<peer-id>@host:port`, `host:port` or `srv:name`. Without an id, the handshake supplies it. Returns undefined
+ * for any other text.
  */
 export function parsePeerAddress(text: string): PeerAddress | undefined {
   const at = text.indexOf("@");

@@ -4,7 +4,10 @@ import { CLOSE, type LinkClose, NAME_OR_SECRET } from "../wire/index.ts";
 
 /** A problem expires unless it is reported again within this time. A rejected peer that keeps trying retries sooner. */
 const LASTS_MS = 90_000;
-/** Unauthenticated peers can use new ids forever, so only one new peer is reported per interval, and only `PEERS_MAX` are remembered. */
+/**
+ * Unauthenticated peers can use new ids forever, so only one new peer is reported per interval, and only `PEERS_MAX`
+ * are remembered.
+ */
 const NEWCOMER_EVERY_US = 10_000_000;
 const PEERS_MAX = 16;
 

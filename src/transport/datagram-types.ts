@@ -10,11 +10,14 @@ export interface HostInterface {
 }
 
 export interface DatagramOptions {
-  /** Joins this multicast group on the interface with the address `via`, and sends through that interface. Default: a free port on all interfaces. */
+  /**
+   * Joins this multicast group on the interface with the address `via`, and sends through that interface. Default: a
+   * free port on all interfaces.
+   */
   readonly multicast?: { readonly group: HostAndPort; readonly via: string };
   /**
-   * Any host can send a packet, with any sender. A multicast socket also receives what this host sends to the group, and on some systems what arrives on
-   * other interfaces.
+   * Any host can send a packet, with any sender. A multicast socket also receives what this host sends to the group,
+   * and on some systems what arrives on other interfaces.
    */
   onPacket(bytes: Uint8Array, from: HostAndPort): void;
 }

@@ -5,7 +5,10 @@ import { type Address, type Connection, DialError, type Protocol, type Transport
 
 /** Time limit for TCP and TLS together. It leaves time for one lost SYN, which is sent again after one second. */
 const TIMEOUT_MS = 3_000;
-/** Addresses that are tried for one name. The peer that asks for the dial chooses the name, so one name must not cause many connections. */
+/**
+ * Addresses that are tried for one name. The peer that asks for the dial chooses the name, so one name must not cause
+ * many connections.
+ */
 const HOSTS_MAX = 2;
 
 interface DialBackTarget {

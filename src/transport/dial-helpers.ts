@@ -2,7 +2,10 @@ import { type Env, LIMITS, whenAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { type Address, DialError, type DialFailure, type PeerAddress } from "./types.ts";
 
-/** Failures from the most to the least informative. A dial that failed at several addresses reports the first of these that occurred. */
+/**
+ * Failures from the most to the least informative. A dial that failed at several addresses reports the first of these
+ * that occurred.
+ */
 const MOST_INFORMATIVE: readonly DialFailure[] = [
   "alpn-refused",
   "handshake-failed",

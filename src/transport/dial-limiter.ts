@@ -4,7 +4,10 @@ import { DialError, type Protocol } from "./types.ts";
 
 /** A dial that no peer answers frees both its slots after this time, because it costs no CPU while it waits. */
 const SILENT_MS = 250;
-/** An answered dial frees its node-wide slot after this time. A handshake this slow means that one end is busy or frozen. */
+/**
+ * An answered dial frees its node-wide slot after this time. A handshake this slow means that one end is busy or
+ * frozen.
+ */
 const SLOW_MS = 1_000;
 /** At most one in this many running dials may be a second dial (`DialRequest.isSecond`). */
 const SECOND_SHARE = 4;
@@ -103,7 +106,9 @@ export class DialLimiter {
     }
   }
 
-  /** Runs a dial that has both slots. Frees them early if it is unanswered or slow, and adapts the limits to its speed. */
+  /**
+   * Runs a dial that has both slots. Frees them early if it is unanswered or slow, and adapts the limits to its speed.
+   */
   async #runDial<T>(dial: (onAnswer: () => void) => Promise<T>, turn: HeldSlots): Promise<T> {
     const { signal, peerLimit, freePeer, freeNode } = turn;
     const env = this.#env;

@@ -16,13 +16,22 @@ export interface ProtocolHandler {
    * has a dedicated connection.
    */
   readonly carriedFeature?: number;
-  /** In place of `carriedFeature`: the links share carriers of this kind, and the dialer knows which peers accept those (`isCarried`). */
+  /**
+   * In place of `carriedFeature`: the links share carriers of this kind, and the dialer knows which peers accept those
+   * (`isCarried`).
+   */
   readonly carrier?: CarrierKind;
-  /** True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending anything. */
+  /**
+   * True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending
+   * anything.
+   */
   readonly evaluatesItself?: boolean;
   /** The links may use the places that relays reserve. */
   readonly isEssential?: boolean;
-  /** The protocol relies on `isProofOfEnd`. In a network with relays, the endpoint then checks where the peers that dialed it can be reached. */
+  /**
+   * The protocol relies on `isProofOfEnd`. In a network with relays, the endpoint then checks where the peers that
+   * dialed it can be reached.
+   */
   readonly watchesExits?: boolean;
   /**
    * Accepts or rejects an incoming link, after network and secret were checked. Returns the payload and sections of our
@@ -32,13 +41,13 @@ export interface ProtocolHandler {
   /** Called with each accepted link. It must call `link.start` before it returns. */
   onLink(link: Link): void;
   /**
-   * Called when a peer with relayed links has become directly reachable, so that the protocol can dial it again. Default: its links stay relayed until
-   * they close.
+   * Called when a peer with relayed links has become directly reachable, so that the protocol can dial it again.
+   * Default: its links stay relayed until they close.
    */
   onDirect?(peer: PeerId): void;
   /**
-   * Called while a relay that carries links of the protocol does not respond, so that the protocol can dial their peers again. Default: its links wait
-   * for the relay, whose process may only be blocked.
+   * Called while a relay that carries links of the protocol does not respond, so that the protocol can dial their peers
+   * again. Default: its links wait for the relay, whose process may only be blocked.
    */
   onRelaySilent?(relay: PeerId): void;
 }
@@ -53,7 +62,11 @@ export interface ConnectedRelay {
 }
 
 export interface RelayPunching {
-  /** Asks to be introduced to a peer. @throws DialError; the reason of `signal`, which has a deadline */
+  /**
+   * Asks to be introduced to a peer.
+   *
+   * @throws DialError; the reason of `signal`, which has a deadline
+   */
   readonly request: (peer: PeerId, signal: AbortSignal) => Promise<Circuit>;
   /** Reports to a peer that this node has a new address. */
   readonly doubt: (peer: PeerId) => void;
@@ -79,18 +92,29 @@ export interface CircuitSource {
   readonly relayLoss?: string | undefined;
   /** The relays that may reach the peer, in the order in which to ask them. */
   relaysOf(peer: PeerId): readonly PeerId[];
-  /** Asks a relay for one circuit. @param isEssential - see `ProtocolHandler` @throws DialError; the reason of `signal`, which has a deadline */
+  /**
+   * Asks a relay for one circuit.
+   *
+   * @param isEssential - see `ProtocolHandler`
+   * @throws DialError; the reason of `signal`, which has a deadline
+   */
   request(relay: PeerId, peer: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit>;
   /** Where to try a relayed peer directly. */
   addressesOf(peer: PeerId): readonly Address[];
 }
 
-/** Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets `evaluatesItself`. */
+/**
+ * Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets
+ * `evaluatesItself`.
+ */
 export interface Gate {
   /** False if only the secret is checked. */
   readonly isRequired: boolean;
   admits(peer: Link["remoteId"]): boolean;
-  /** True if the peer recently denied this node admission. A dial to it then fails with the same error, without connecting. */
+  /**
+   * True if the peer recently denied this node admission. A dial to it then fails with the same error, without
+   * connecting.
+   */
   isRefusedBy?(peer: Link["remoteId"]): boolean;
 }
 
@@ -133,7 +157,11 @@ export interface Endpoint {
   hasReachedDirectly(peer: PeerId): boolean;
   /** Whether this node has a relayed link, or had one a moment ago. */
   readonly usesRelays: boolean;
-  /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
+  /**
+   * Closes all links with a peer. No frame of them is delivered after this call.
+   *
+   * @param closeOf - the code and reason for each link
+   */
   cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
   /** Whether there is a link of any protocol with this peer. */
   isLinked(peer: Link["remoteId"]): boolean;
@@ -143,8 +171,8 @@ export interface Endpoint {
    * the same event-loop tick in which it receives the link.
    *
    * A limited number of dials run at the same time (`DialLimiter`). Once a dial has its turn, it tries the next address
-   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs` to connect, and as long
-   * for the hello. The peer's relays come last (`Routes`).
+   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs` to connect, and as
+   * long for the hello. The peer's relays come last (`Routes`).
    *
    * `payload` and `sections` of our hello are called when the connection is open, since they may need `exportKey`. The
    * peer's version is unknown at that time. So the payload keeps the layout that 0.1.0 reads, and new fields go into

@@ -20,7 +20,8 @@ export class KeyExporter {
 
   export(label: string, context: Uint8Array, length: number): Uint8Array {
     const name = Buffer.from(label);
-    // The length of the label comes first, so that two different pairs of label and context never produce the same bytes.
+    // The length of the label comes first, so that two different pairs of label and context never produce the same
+    // bytes.
     const nameLength = Buffer.alloc(4);
     nameLength.writeUInt32BE(name.length);
     return blake3(Buffer.concat([nameLength, name, context]), { key: this.#secret, dkLen: length });

@@ -20,7 +20,10 @@ export class LinkAcceptor {
     this.#options = options;
   }
 
-  /** Accepts a stream of a carrier. The transport counts the whole carrier as one connection, so the streams have their own limit. */
+  /**
+   * Accepts a stream of a carrier. The transport counts the whole carrier as one connection, so the streams have their
+   * own limit.
+   */
   onMultiplexedStream(stream: Connection): void {
     if (!this.#carriedHandshakes.begin(stream.remoteId)) return stream.destroy();
     void this.onConnection(stream).finally(() => this.#carriedHandshakes.end(stream.remoteId));

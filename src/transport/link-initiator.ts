@@ -30,8 +30,8 @@ export class LinkInitiator {
   }
 
   /**
-   * Dials again with another secret, or another form of it, after a refusal (see `SecretProofs`). Other dials may change
-   * the choice for this peer meanwhile, so the attempts are counted.
+   * Dials again with another secret, or another form of it, after a refusal (see `SecretProofs`). Other dials may
+   * change the choice for this peer meanwhile, so the attempts are counted.
    */
   async dialWithEachSecret(protocol: Protocol, options: AttemptOptions, connect: Connect): Promise<Link> {
     for (let left = this.#options.secrets.proofs.choiceCount; ; left--) {
@@ -82,8 +82,8 @@ export class LinkInitiator {
   }
 
   /**
-   * The error for the caller of a failed dial. A peer that closed the connection or did not respond has not rejected us.
-   * So that case is a `DialError`, and the next address is tried.
+   * The error for the caller of a failed dial. A peer that closed the connection or did not respond has not rejected
+   * us. So that case is a `DialError`, and the next address is tried.
    */
   #handleHandshakeFailure(cause: unknown, connection: Connection): unknown {
     if (!(cause instanceof HandshakeError)) {

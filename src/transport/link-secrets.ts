@@ -3,7 +3,9 @@ import { HeldProofs, type PeerId, type Secret, SecretProofs } from "../identity/
 import { type ByteStream, CLOSE, type Link, type LinkClose, type LinkProofs } from "../wire/index.ts";
 
 const EXPORT_LABEL = "mosaik network";
-/** Peers that have proved only a removed secret are disconnected one by one, so that they do not all redial together. */
+/**
+ * Peers that have proved only a removed secret are disconnected one by one, so that they do not all redial together.
+ */
 const CUTS = { firstMs: 500, everyMs: 100, lastMs: 30_000 };
 /** Backoff per proof after a peer has rejected all our proofs, however many groups and streams want to dial it. */
 const REST_PER_PROOF_MS = 500;
@@ -22,11 +24,11 @@ export interface LinkSecretsInit {
  * Proves and verifies the network's secrets on the links of one endpoint.
  *
  * A hello proves one secret. A node with several, or with new ones, proves all of them in a frame on each open link. So
- * no link has to be replaced in a rotation. A peer counts as having a secret if one of its links has proved it: a stream
- * that is not being read does not deliver that frame.
+ * no link has to be replaced in a rotation. A peer counts as having a secret if one of its links has proved it: a
+ * stream that is not being read does not deliver that frame.
  *
- * A node keeps the proofs that it cannot verify, because it may learn that secret later. Peers that have proved no current secret are disconnected
- * one by one, so that they do not all redial together.
+ * A node keeps the proofs that it cannot verify, because it may learn that secret later. Peers that have proved no
+ * current secret are disconnected one by one, so that they do not all redial together.
  */
 export class LinkSecrets {
   readonly proofs: SecretProofs;
@@ -96,7 +98,10 @@ export class LinkSecrets {
     for (const [at, peer] of left.entries()) this.#scheduleDisconnect(peer, CUTS.firstMs + Math.floor(at * everyMs));
   }
 
-  /** Linked peers that have not proved the first secret. They would be disconnected if the other secrets were removed now. */
+  /**
+   * Linked peers that have not proved the first secret. They would be disconnected if the other secrets were removed
+   * now.
+   */
   get peersWithoutFirst(): readonly PeerId[] {
     const [first, ...others] = this.proofs.secrets;
     if (first === undefined || (others.length === 0 && this.#cuts.size === 0)) return [];

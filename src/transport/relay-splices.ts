@@ -83,7 +83,9 @@ export class RelaySplices<L extends Leg> {
     return { tokens, closed, destroy };
   }
 
-  /** Accepts a socket that has sent a token. Returns false if the token is not valid, and the caller closes the socket. */
+  /**
+   * Accepts a socket that has sent a token. Returns false if the token is not valid, and the caller closes the socket.
+   */
   arrive(token: Uint8Array, leg: L): boolean {
     const splice = this.#redeemToken(token);
     if (splice === undefined) return false;
@@ -176,7 +178,10 @@ export function routeOf(id: PeerId, { relay, address, isPunch }: Circuit): Circu
   return { remoteAddress: `relay ${UniqueId.short(relay)}`, relay: address === undefined ? undefined : relay };
 }
 
-/** True for a link that travels over a punched connection. It has no relay, but no address at which to probe its peer either. */
+/**
+ * True for a link that travels over a punched connection. It has no relay, but no address at which to probe its peer
+ * either.
+ */
 export function isPunched({ remoteAddress }: { readonly remoteAddress: Address }): boolean {
   return remoteAddress.startsWith(PUNCHED);
 }

@@ -21,8 +21,8 @@ export interface RouteRaceInit<T> {
 }
 
 /**
- * Tries routes in order. The next one starts when a route fails, or when none has a handshake in flight after a head start. Any failure other than a
- * `DialError` ends the race, because the peer would reject us on every route.
+ * Tries routes in order. The next one starts when a route fails, or when none has a handshake in flight after a head
+ * start. Any failure other than a `DialError` ends the race, because the peer would reject us on every route.
  *
  * @throws the last `DialError` if all routes fail; the reason of the signal
  */
@@ -79,7 +79,11 @@ export function raceRoutes<T>({ env, signal, next, firstMs, discard }: RouteRace
   });
 }
 
-/** Runs one attempt of a route, and reports its progress. @param listeners - also called when the connection is accepted */
+/**
+ * Runs one attempt of a route, and reports its progress.
+ *
+ * @param listeners - also called when the connection is accepted
+ */
 export function withProgress<T>(
   onProgress: OnProgress,
   listeners: readonly (() => void)[],

@@ -13,7 +13,10 @@ const PRIVATE = "192.168.1.2:7000";
 const incoming = (remoteAddress: string, relay?: PeerId): Link =>
   ({ remoteId: PEER, remoteAddress, relay, isInitiator: false }) as Link;
 
-/** What happens after this node has reached the peer at its private address, and whether another node there then proves the peer's exit. */
+/**
+ * What happens after this node has reached the peer at its private address, and whether another node there then proves
+ * the peer's exit.
+ */
 const CASES: readonly [what: string, provesExit: boolean, act: (routes: Routes, own: string[]) => void][] = [
   ["nothing has changed", true, () => {}],
   ["the peer has connected from that host", true, (routes) => routes.onLink(incoming("192.168.1.2:50000"))],

@@ -6,7 +6,9 @@ import type { CircuitSource } from "./endpoint-types.ts";
 import { type DialRoute, type OnProgress, ROUTE_HEAD_START_MS, raceRoutes } from "./route-race.ts";
 import { type Address, type Circuit, DialError, RelayFull } from "./types.ts";
 
-/** How often relayed peers are tried directly. After a failure, dials use a relay without a head start for this long. */
+/**
+ * How often relayed peers are tried directly. After a failure, dials use a relay without a head start for this long.
+ */
 const RETRY_DIRECT_MS = 60_000;
 /** The wait before a peer that dialed this node is tried at its addresses. Its entry may arrive after its link. */
 const LOCATE_AFTER_MS = 500;
@@ -27,7 +29,11 @@ export interface RoutesOptions {
 
 /** The ways to open one link. */
 export interface Ways {
-  /** Races the peer's addresses. @param onTry - must be called with each numeric address */
+  /**
+   * Races the peer's addresses.
+   *
+   * @param onTry - must be called with each numeric address
+   */
   readonly direct: (signal: AbortSignal, onProgress: OnProgress, onTry: (address: Address) => void) => Promise<Link>;
   /** @param circuit - returns a new circuit for each connection */
   readonly relayed: (signal: AbortSignal, onProgress: OnProgress, circuit: () => Promise<Circuit>) => Promise<Link>;
@@ -42,7 +48,10 @@ export class Routes {
   readonly #failedUs = new Map<PeerId, number>();
   /** The host at the other end of the last direct connection with each peer. */
   readonly #lastHosts = new Map<PeerId, string>();
-  /** The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a different host. */
+  /**
+   * The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a
+   * different host.
+   */
   readonly #reachedHosts = new Map<PeerId, readonly string[]>();
   /** The addresses at which `#probePeerAddressesOnce` last tried each peer. */
   readonly #located = new Map<PeerId, string>();
@@ -82,7 +91,10 @@ export class Routes {
     setNewest(this.#reachedHosts, peer, [host, ...others].slice(0, LIMITS.addressesMax));
   }
 
-  /** The peers behind a silent relay are about to be dialed again. Their addresses get no head start, because they have needed a relay so far. */
+  /**
+   * The peers behind a silent relay are about to be dialed again. Their addresses get no head start, because they have
+   * needed a relay so far.
+   */
   onRelaySilent(relay: PeerId): void {
     for (const link of this.#options.movableLinks())
       if (link.relay === relay) setNewest(this.#failedUs, link.remoteId, this.#nowUs());
@@ -161,8 +173,8 @@ export class Routes {
       if (signal.aborted || !(cause instanceof DialError) || !(directFailure instanceof DialError)) throw cause;
       const message = [directFailure.message, ...failures].join("; ");
       if (isRelayFull) throw new RelayFull(message);
-      // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses repeat behind each NAT, so
-      // that holds only at a host where the peer is known to have been.
+      // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses
+      // repeat behind each NAT, so that holds only at a host where the peer is known to have been.
       this.checkOwnAddresses();
       if (this.#wasSeenAt(peer, hosts)) throw directFailure;
       const isElsewhere = directFailure.failure === "self" || directFailure.failure === "wrong-peer";
@@ -174,7 +186,10 @@ export class Routes {
     return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
   }
 
-  /** The peer was linked by another route, so it may have moved. If it has not, `#probePeerAddressesOnce` finds it again. */
+  /**
+   * The peer was linked by another route, so it may have moved. If it has not, `#probePeerAddressesOnce` finds it
+   * again.
+   */
   #forgetHosts(peer: PeerId): void {
     const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
     if (!wasKnown) return;
@@ -190,7 +205,10 @@ export class Routes {
     });
   }
 
-  /** Tries a peer once at its addresses, unless it is known to have been at one. Otherwise no failed dial could ever prove its exit. */
+  /**
+   * Tries a peer once at its addresses, unless it is known to have been at one. Otherwise no failed dial could ever
+   * prove its exit.
+   */
   #probePeerAddressesOnce({ remoteId: peer, protocol }: Link): void {
     const addresses = this.source?.addressesOf(peer) ?? [];
     if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;

@@ -4,7 +4,10 @@ import type { Link } from "../wire/index.ts";
 import type { ConnectedRelay } from "./endpoint-types.ts";
 
 const CHECK_MS = 500;
-/** The checks without a byte after which the relay is probed, the other relays are probed, and the relay counts as silent. Then they start again. */
+/**
+ * The checks without a byte after which the relay is probed, the other relays are probed, and the relay counts as
+ * silent. Then they start again.
+ */
 const CHECKS = { probe: 1, probeOthers: 2, silent: 4 } as const;
 
 export interface SilentRelaysOptions {
@@ -18,8 +21,8 @@ export interface SilentRelaysOptions {
 }
 
 /**
- * Notices long before the keep-alive timeout that one relay has stopped responding. Its timer runs only while a relay carries a movable link, and
- * there is another relay to move to.
+ * Notices long before the keep-alive timeout that one relay has stopped responding. Its timer runs only while a relay
+ * carries a movable link, and there is another relay to move to.
  *
  * - Any byte from the relay or through it counts, because the answer to a probe may wait behind data on a slow network.
  * - Another relay must have answered meanwhile, because otherwise this node's own network may be down.
@@ -85,7 +88,10 @@ export class SilentRelays {
     if (this.#quietChecks.size > 0) this.watch();
   }
 
-  /** Returns the peers that have sent or forwarded a byte since the last check, and the relays that carry a movable link. */
+  /**
+   * Returns the peers that have sent or forwarded a byte since the last check, and the relays that carry a movable
+   * link.
+   */
   #readLinks(): { heard: ReadonlySet<PeerId>; carrying: ReadonlySet<PeerId> } {
     const [heard, carrying] = [new Set<PeerId>(), new Set<PeerId>()];
     for (const link of this.#options.links) {

@@ -32,7 +32,9 @@ export interface Connection extends ByteStream {
 /** One side's way into a relayed connection. */
 export interface Circuit {
   readonly relay: PeerId;
-  /** Where this node reaches the relay. Undefined if this node is the relay, and takes the other side's socket itself. */
+  /**
+   * Where this node reaches the relay. Undefined if this node is the relay, and takes the other side's socket itself.
+   */
   readonly address: Address | undefined;
   readonly token: Uint8Array;
   /** The relay only introduces the two sides, which then connect to each other. */
@@ -59,7 +61,10 @@ export interface DialOptions {
 export interface Transport {
   /** Addresses at which peers can reach this node, with the bound port. Empty before `listen`. Updated by `refresh`. */
   readonly localAddresses: readonly Address[];
-  /** True if the host's interfaces cannot be listed, so `localAddresses` has only loopback and those that connections have used. */
+  /**
+   * True if the host's interfaces cannot be listed, so `localAddresses` has only loopback and those that connections
+   * have used.
+   */
   readonly isGuessingAddresses?: boolean;
   /**
    * Rereads the host's addresses. Connections from a removed address are closed with a cause, because they would

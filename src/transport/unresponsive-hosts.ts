@@ -10,16 +10,18 @@ const CONNECTED_BY_MS = LIMITS.keepAliveTimeoutMs + 2 * LIMITS.keepAliveInterval
 const UNUSED_MS = 2 * LIMITS.keepAliveIntervalMs;
 
 /**
- * Distinguishes a blocked process from a dead host or a dead connection, for links that outlast their keep-alive timeout.
+ * Distinguishes a blocked process from a dead host or a dead connection, for links that outlast their keep-alive
+ * timeout.
  *
- * The link's own socket cannot show this, because TCP retransmits unacknowledged pings for a quarter of an hour. So this
- * opens a `HostProbe`. All links to a peer share one, because each takes a slot in the blocked process's listen backlog.
+ * The link's own socket cannot show this, because TCP retransmits unacknowledged pings for a quarter of an hour. So
+ * this opens a `HostProbe`. All links to a peer share one, because each takes a slot in the blocked process's listen
+ * backlog.
  *
  * - While the probe stays open, the kernel answers but the process is blocked, so the link stays open.
  * - If it closes, the peer is gone, or it runs and dropped the idle probe. Either way the link's connection is dead.
  * - If it does not connect and this node dialed the link, the host is gone.
- * - If it does not connect otherwise, or is impossible, as through a relay, a firewall may have dropped it. The link closes after
- *   `unprobedSilenceMs`.
+ * - If it does not connect otherwise, or is impossible, as through a relay, a firewall may have dropped it. The link
+ *   closes after `unprobedSilenceMs`.
  */
 export class UnresponsiveHosts {
   readonly #env: Env;

@@ -11,7 +11,10 @@ export function hasInexactNumber(json: string): boolean {
   return false;
 }
 
-/** The number that a decimal text stands for. Undefined for other texts, if digits would be lost, and for an integer that may be a 64-bit id. */
+/**
+ * The number that a decimal text stands for. Undefined for other texts, if digits would be lost, and for an integer
+ * that may be a 64-bit id.
+ */
 export function exactNumber(text: string): number | undefined {
   const [, whole, fraction = "", exponent] = /^[+-]?(\d+)(?:\.(\d+))?(e[+-]?\d+)?$/i.exec(text) ?? [];
   const number = Number(text);

@@ -2,8 +2,8 @@ import { MosaikError, mosaikError } from "../env/index.ts";
 import { isPlainObject, notEncodable, WRITTEN_DEPTH_MAX } from "./tags.ts";
 
 /**
- * Encodes a value that may contain class instances. Each becomes the result of its `toJSON()`, or else its own fields. Plain data is not copied, and
- * gets the same bytes as from `encode`.
+ * Encodes a value that may contain class instances. Each becomes the result of its `toJSON()`, or else its own fields.
+ * Plain data is not copied, and gets the same bytes as from `encode`.
  *
  * @throws `not-encodable`
  */
@@ -55,7 +55,9 @@ function convertObject(value: object, convert: (item: unknown) => unknown): unkn
   return Object.fromEntries(fields.map(([name, item]) => [name, convert(item)]));
 }
 
-/** True for a DTO whose optional fields are all unset. Any method, getter or private field suggests hidden data instead. */
+/**
+ * True for a DTO whose optional fields are all unset. Any method, getter or private field suggests hidden data instead.
+ */
 function isEmptyInstance(value: object): boolean {
   for (let level = value; !isPlainObject(level); ) {
     level = Object.getPrototypeOf(level);

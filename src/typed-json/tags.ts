@@ -75,7 +75,9 @@ export function isPlainObject(value: object): boolean {
   return inheritsNothing || Object.hasOwn(prototype, "isPrototypeOf");
 }
 
-/** Tags an object of the built-in class `type`, if that class has a tag. `inner` converts the contents of a map or set. */
+/**
+ * Tags an object of the built-in class `type`, if that class has a tag. `inner` converts the contents of a map or set.
+ */
 export function taggedBuiltIn(type: string, value: object, inner: (value: unknown) => unknown): object | undefined {
   if (type === "Date") return { $date: (value as Date).toJSON() };
   if (type === "Map") return { $map: [...(value as Map<unknown, unknown>)].map((pair) => pair.map(inner)) };

@@ -19,8 +19,8 @@ export interface Codec<Value> {
   /**
    * Decodes a value. The bytes come from other nodes, so validate them before you return the value.
    *
-   * @throws DecodeError, or any other error, for bytes that it cannot decode. In a stream, the link to the peer that sent them closes. In a group,
-   *   the command fails for its caller
+   * @throws DecodeError, or any other error, for bytes that it cannot decode. In a stream, the link to the peer that
+   * sent them closes. In a group, the command fails for its caller
    */
   decode(bytes: Uint8Array): Value;
 }
@@ -28,9 +28,17 @@ export interface Codec<Value> {
 /** A codec that writes values into a larger message, so that a value needs no separate buffer. */
 export interface InlineCodec<T> {
   readonly name: string;
-  /** Appends the value. @throws as `Codec.encode`. The writer is then unchanged */
+  /**
+   * Appends the value.
+   *
+   * @throws as `Codec.encode`. The writer is then unchanged
+   */
   write(writer: ByteWriter, value: T): void;
-  /** Reads a value of `bytes` bytes. @throws as `Codec.decode` */
+  /**
+   * Reads a value of `bytes` bytes.
+   *
+   * @throws as `Codec.decode`
+   */
   read(reader: ByteReader, bytes: number): T;
 }
 
@@ -87,12 +95,18 @@ export function encodeMessagePack(
   });
 }
 
-/** Like `encodeMessagePack`, but returns a string with one character per byte. Small strings are much cheaper than small byte arrays. */
+/**
+ * Like `encodeMessagePack`, but returns a string with one character per byte. Small strings are much cheaper than small
+ * byte arrays.
+ */
 export function encodeMessagePackText(value: unknown, formMax: ValueForm, name?: string): string {
   return written(value, formMax, name, (writer) => writer.finishLatin1());
 }
 
-/** Like `encodeMessagePack`, but short results share a pooled buffer, which is much cheaper. Use it for bytes that are soon dropped. */
+/**
+ * Like `encodeMessagePack`, but short results share a pooled buffer, which is much cheaper. Use it for bytes that are
+ * soon dropped.
+ */
 export function encodeMessagePackPooled(value: unknown, formMax: ValueForm, name?: string): Uint8Array {
   return written(value, formMax, name, (writer) => writer.finishPooled());
 }
@@ -121,7 +135,10 @@ export function decodeMessagePack(bytes: Uint8Array, formMax: ValueForm): unknow
   return readLastValue(new ByteReader(bytes), formMax);
 }
 
-/** Shared by all short texts, because allocating their bytes would add a quarter to the time. Decoded values keep no view of it. */
+/**
+ * Shared by all short texts, because allocating their bytes would add a quarter to the time. Decoded values keep no
+ * view of it.
+ */
 const textBytes = Buffer.alloc(4 * 1024);
 const textReader = new ByteReader(textBytes);
 
@@ -164,7 +181,11 @@ export const inlineMessagePack: InlineCodec<unknown> = {
   },
 };
 
-/** Checks the type of a codec that a user passed as an option. @throws `bad-option` */
+/**
+ * Checks the type of a codec that a user passed as an option.
+ *
+ * @throws `bad-option`
+ */
 export function checkCodec(option: string, codec: Codec<unknown> | Codec<never>): void {
   if (typeof codec !== "object" || codec === null)
     throw badOption(option, "must be a codec: an object with `name`, `encode` and `decode`");

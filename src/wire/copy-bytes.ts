@@ -10,13 +10,19 @@ const SHARED_BYTES_MIN = 65;
 export const SHARED_BYTES_MAX = 256;
 const POOL_BYTES = 8 * 1024;
 
-/** Copies bytes `start` to `end` (exclusive) into a dedicated buffer, which the application may keep, modify and transfer. */
+/**
+ * Copies bytes `start` to `end` (exclusive) into a dedicated buffer, which the application may keep, modify and
+ * transfer.
+ */
 export function copyOf(source: Uint8Array, start: number, end: number): Uint8Array {
   // `slice` of a `Buffer` copies nothing, and a copy of a `Buffer` would be a `Buffer` again.
   return source.constructor === Uint8Array ? source.slice(start, end) : new Uint8Array(source.subarray(start, end));
 }
 
-/** Makes short copies cheaply. Each keeps its whole buffer in memory, so share a pool only among values that live about equally long. */
+/**
+ * Makes short copies cheaply. Each keeps its whole buffer in memory, so share a pool only among values that live about
+ * equally long.
+ */
 export class BytePool {
   #buffer: ArrayBuffer | undefined;
   #used = 0;

@@ -1,4 +1,5 @@
-// The building blocks of message tables. A field knows how to write and read one value, so a message that is made of fields needs no other code.
+// The building blocks of message tables. A field knows how to write and read one value, so a message that is made of
+// fields needs no other code.
 import { Buffer } from "node:buffer";
 import { assert } from "../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../identity/index.ts";

@@ -113,8 +113,8 @@ describe("FrameDecoder", () => {
       fc.property(fc.oneof(fc.uint8Array(), mutated), cuts, (bytes, sizes) => {
         const pieces = outcome(bytes, sizes);
         const whole = outcome(bytes, [bytes.length + 1]);
-        // `decodeAll` returns no frame of a chunk that contains a bad one. If the bytes come in smaller chunks, it returns
-        // the frames before the bad one.
+        // `decodeAll` returns no frame of a chunk that contains a bad one. If the bytes come in smaller chunks, it
+        // returns the frames before the bad one.
         if (typeof whole.at(-1) === "number") equal(pieces.at(-1), whole.at(-1));
         else deepEqual(pieces, whole);
       }),

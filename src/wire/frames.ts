@@ -280,7 +280,11 @@ export class FrameDecoder {
     return viewFrame(whole, 0, size);
   }
 
-  /** Length of the frame at `at`, header included. @throws DecodeError */
+  /**
+   * Length of the frame at `at`, header included.
+   *
+   * @throws DecodeError
+   */
   #frameBytes(bytes: Uint8Array, at: number): number {
     const length =
       (bytes[at] as number) * 0x1000000 +

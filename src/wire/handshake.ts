@@ -1,4 +1,5 @@
-// The handshake that turns a byte stream into a link: both sides exchange hellos and check the network, version and secret.
+// The handshake that turns a byte stream into a link: both sides exchange hellos and check the network, version and
+// secret.
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import type { ByteStream } from "./byte-stream.ts";
@@ -40,7 +41,10 @@ export interface LinkOptions {
   readonly proofs: LinkProofs;
   /** Reveals nothing to a peer without a valid proof, not even whether its network name was right. */
   readonly isDiscreet?: boolean;
-  /** Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onUnresponsive` returns true. Default: false. */
+  /**
+   * Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onUnresponsive` returns
+   * true. Default: false.
+   */
   readonly mayBeBlocked?: (link: Link, silentMs: number) => boolean;
   /** Aborts the handshake. Has no effect once the link exists. */
   readonly signal?: AbortSignal;

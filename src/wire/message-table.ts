@@ -1,4 +1,5 @@
-// A protocol declares each message once, as a row with its frame kind and its fields. The encoder, the decoder and the type all come from that row.
+// A protocol declares each message once, as a row with its frame kind and its fields. The encoder, the decoder and the
+// type all come from that row.
 import { assert } from "../env/index.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -8,7 +9,9 @@ import { type Field, type Fields, type RecordOf, record, type ValueOf } from "./
 export interface MessageCodec<T> {
   readonly kind: number;
   readonly body: Field<T>;
-  /** False if bytes after the last field are an error. `docs/internals/compatibility.md` lists which messages may grow. */
+  /**
+   * False if bytes after the last field are an error. `docs/internals/compatibility.md` lists which messages may grow.
+   */
   readonly mayGrow: boolean;
   encode(value: T): Uint8Array;
   /** @throws DecodeError */
@@ -19,7 +22,10 @@ export interface MessageCodec<T> {
 type MessageBody = Field<unknown> | Fields;
 type BodyValue<B> = B extends Field<unknown> ? ValueOf<B> : RecordOf<B>;
 
-/** A message to which later versions may append fields, because the decoder ignores bytes after the last field that it knows. */
+/**
+ * A message to which later versions may append fields, because the decoder ignores bytes after the last field that it
+ * knows.
+ */
 export function extensible<B extends MessageBody>(kind: number, body: B): MessageCodec<BodyValue<B>> {
   return codecOf(kind, body, true);
 }
@@ -64,8 +70,8 @@ export type TaggedMessage<Table, Name extends keyof Table = keyof Table> = {
 }[Name];
 
 /**
- * Returns a decoder for all messages of a table, whose bodies must be objects. The decoder returns undefined for a message that the caller should skip:
- * one of an unknown kind, or one whose body is read as undefined.
+ * Returns a decoder for all messages of a table, whose bodies must be objects. The decoder returns undefined for a
+ * message that the caller should skip: one of an unknown kind, or one whose body is read as undefined.
  */
 export function taggedDecoder<Table extends Readonly<Record<string, MessageCodec<unknown>>>>(
   table: Table,

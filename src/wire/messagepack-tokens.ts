@@ -83,7 +83,9 @@ export const BYTES: LengthForms = { what: "bytes", token: 0, short: -1, in1: 0xc
 export const ARRAY: LengthForms = { what: "an array", token: 0x90, short: 0x0f, in1: 0, in2: 0xdc, in4: 0xdd };
 export const RECORD: LengthForms = { what: "an object", token: 0x80, short: 0x0f, in1: 0, in2: 0xde, in4: 0xdf };
 
-/** The byte order mark. Text decoders drop it at the start of a string, so such strings are marked (`EXTENSION.text`). */
+/**
+ * The byte order mark. Text decoders drop it at the start of a string, so such strings are marked (`EXTENSION.text`).
+ */
 export const BYTE_ORDER_MARK = 0xfeff;
 /** For texts up to this length a loop over the characters is faster than a call into Node. */
 export const SHORT_TEXT_LENGTH = 64;

@@ -26,12 +26,12 @@ interface Mark {
 /**
  * Decides how many bytes a paced link may have in flight, so that a frame behind them is answered in time.
  *
- * The sender puts marks between its bytes, and the peer answers each with a receipt. The delay of a receipt is what a heartbeat would have had, whatever
- * caused it: socket buffers, a router, the opposite direction or other connections. The window is the bytes that were in flight before the mark,
- * scaled from that delay to the target.
+ * The sender puts marks between its bytes, and the peer answers each with a receipt. The delay of a receipt is what a
+ * heartbeat would have had, whatever caused it: socket buffers, a router, the opposite direction or other connections.
+ * The window is the bytes that were in flight before the mark, scaled from that delay to the target.
  *
- * A queue in the opposite direction counts only toward the limit of half the timeout. Otherwise a follower that sends a burst would use up the target,
- * and the leader could send its entries back only afterwards.
+ * A queue in the opposite direction counts only toward the limit of half the timeout. Otherwise a follower that sends a
+ * burst would use up the target, and the leader could send its entries back only afterwards.
  */
 export class PaceWindow {
   /** How many links to the same peer may be paced. */
@@ -87,7 +87,12 @@ export class PaceWindow {
     return true;
   }
 
-  /** Called when the peer answers the oldest mark. @param peerMs - its clock when it did @throws DecodeError if there is no mark */
+  /**
+   * Called when the peer answers the oldest mark.
+   *
+   * @param peerMs - its clock when it did
+   * @throws DecodeError if there is no mark
+   */
   onReceipt(peerMs: number): void {
     const mark = this.#marks.shift();
     if (mark === undefined) throw new DecodeError("received a receipt without a mark");
@@ -110,8 +115,9 @@ export class PaceWindow {
   }
 
   /**
-   * Two round trips let the window double in each, as TCP's does. The rest of the timeout is for the interval between heartbeats, lost packets and busy
-   * hosts. A target below the round trip would leave a distant peer only the smallest window.
+   * Two round trips let the window double in each, as TCP's does. The rest of the timeout is for the interval between
+   * heartbeats, lost packets and busy hosts. A target below the round trip would leave a distant peer only the smallest
+   * window.
    */
   get #targetMs(): number {
     const roundTripMs = this.#roundTripMs;

@@ -17,8 +17,9 @@ export const RECEIPT = extensible(KIND.receipt, field.u32);
 /**
  * Holds frames back while a link's window is full, and passes them to the outbox in order as receipts arrive.
  *
- * Bytes that the operating system has accepted cannot be overtaken, and it accepts megabytes. Frames that are held here can. A frame that is larger than
- * the room in the window leaves in pieces, so it can be overtaken too. The pieces of a frame, joined, are that frame with its header.
+ * Bytes that the operating system has accepted cannot be overtaken, and it accepts megabytes. Frames that are held here
+ * can. A frame that is larger than the room in the window leaves in pieces, so it can be overtaken too. The pieces of a
+ * frame, joined, are that frame with its header.
  */
 export class FramePacer {
   readonly window: PaceWindow;

@@ -23,7 +23,10 @@ export interface PlainIssue {
 const ASYNC_SCHEMA =
   "must be synchronous, but returned a promise: remove its async refinements and transforms, and make sure that none throws";
 
-/** Explains issues from `tryValidate` that are caused by an async schema. Other issues may quote the value, so they stay out of messages. */
+/**
+ * Explains issues from `tryValidate` that are caused by an async schema. Other issues may quote the value, so they stay
+ * out of messages.
+ */
 export function asyncSchemaHint(issues: readonly Pick<PlainIssue, "message">[]): string {
   return issues[0]?.message.includes(ASYNC_SCHEMA) === true ? `; the schema ${ASYNC_SCHEMA}` : "";
 }
@@ -52,7 +55,10 @@ export function tryValidate(schema: Schema<unknown> | undefined, value: unknown)
   }
 }
 
-/** Reduces an issue from a schema library or a peer to plain data. A path may contain any value, such as the key of a `Map`. */
+/**
+ * Reduces an issue from a schema library or a peer to plain data. A path may contain any value, such as the key of a
+ * `Map`.
+ */
 export function plainIssue({ message, path }: StandardSchemaV1.Issue): PlainIssue {
   const keys = Array.from(Array.isArray(path) ? path : [], (part) => (Object(part) === part ? part.key : part));
   return { message: textOf(message), path: keys.map((key) => (typeof key === "number" ? key : textOf(key))) };

@@ -141,7 +141,11 @@ export class ValueBudget<Bytes extends Forms> {
     this.#checkMemory();
   }
 
-  /** Counts the memory of a part without items. @throws RefusedValue */
+  /**
+   * Counts the memory of a part without items.
+   *
+   * @throws RefusedValue
+   */
   countMemory(bytes: number): void {
     this.#memory += bytes;
     if (this.#items > FORM_1.itemsMax) this.#checkMemory();
@@ -153,7 +157,11 @@ export class ValueBudget<Bytes extends Forms> {
     return count > FEW_KEYS ? new HashFloodGuard(count, this.#keys > UNCHECKED_KEYS_MAX) : undefined;
   }
 
-  /** Checks the next key or item. @throws RefusedValue if the keys so far collide too often */
+  /**
+   * Checks the next key or item.
+   *
+   * @throws RefusedValue if the keys so far collide too often
+   */
   addKey(keys: HashFloodGuard | undefined, key: unknown): void {
     if (keys?.add(key) !== false) return;
     throw new RefusedValue("has numeric Map keys or Set items that cause too many hash collisions", true);

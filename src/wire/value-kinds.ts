@@ -21,7 +21,8 @@ export function kindOf(value: object): ValueKind | undefined {
   // `Array.prototype` is an array itself, in each realm.
   if (Array.isArray(value)) return Array.isArray(prototype) ? "array" : undefined;
   const generations = generationsOf(prototype);
-  // `Object.prototype` of another realm has the method `isPrototypeOf`. Fastify's parameters, queries and cookies have an empty prototype.
+  // `Object.prototype` of another realm has the method `isPrototypeOf`. Fastify's parameters, queries and cookies have
+  // an empty prototype.
   if (generations === 1)
     return Object.hasOwn(prototype, "isPrototypeOf") || Reflect.ownKeys(prototype).length === 0 ? "record" : undefined;
   if (types.isTypedArray(value)) return generations === 3 && kindOfView(value) >= 0 ? "view" : undefined;

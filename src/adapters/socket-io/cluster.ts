@@ -103,7 +103,10 @@ export class Cluster {
     this.send(namespace, TYPE.namespaceClosed);
   }
 
-  /** Resolves once pending requests have ended, the last message has been sent, and the sessions of disconnected clients are stored. */
+  /**
+   * Resolves once pending requests have ended, the last message has been sent, and the sessions of disconnected clients
+   * are stored.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#drainAndClose();
     return this.#closing;
@@ -117,12 +120,19 @@ export class Cluster {
     });
   }
 
-  /** @param to - the only server that gets it. Default: all @throws `too-large` */
+  /**
+   * @param to - the only server that gets it. Default: all
+   * @throws `too-large`
+   */
   send(namespace: string, type: number, data?: Partial<Data>, to?: string): void {
     this.#sendOrHold(this.#makeEnvelope(namespace, type, data, to), undefined);
   }
 
-  /** Sends a request to all servers. @throws `too-large`, `overloaded` */
+  /**
+   * Sends a request to all servers.
+   *
+   * @throws `too-large`, `overloaded`
+   */
   ask(type: number, data: Partial<Data>, request: ServerRequest): void {
     const { namespace } = request;
     const requestId = this.#requests.add(request);

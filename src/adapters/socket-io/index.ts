@@ -12,15 +12,17 @@ import { Cluster } from "./cluster.ts";
 /**
  * Options of `socketAdapter`, which has these limits:
  *
- * - A new server holds its outgoing messages, and `network.when.ready()`, until it is connected to the running ones. After 3 seconds it logs a
- *   warning and continues without those that it cannot reach.
- * - A request includes every connected server, except those that shut down meanwhile. It fails if a server is lost before it replies, or sends no
- *   reply for 5 seconds.
- * - Values travel as JSON does, plus binary data, which arrives as a `Buffer`. Emitting a circular value throws. Fields of `socket.data` with a
- *   circular reference, such as timers, are left out with a warning. Errors in `serverSideEmit` listeners are logged.
+ * - A new server holds its outgoing messages, and `network.when.ready()`, until it is connected to the running ones.
+ *   After 3 seconds it logs a warning and continues without those that it cannot reach.
+ * - A request includes every connected server, except those that shut down meanwhile. It fails if a server is lost
+ *   before it replies, or sends no reply for 5 seconds.
+ * - Values travel as JSON does, plus binary data, which arrives as a `Buffer`. Emitting a circular value throws. Fields
+ *   of `socket.data` with a circular reference, such as timers, are left out with a warning. Errors in `serverSideEmit`
+ *   listeners are logged.
  * - A message can be up to 128 MiB. A server that is disconnected, or 262,144 messages or 256 MiB
  *   behind, misses messages and logs a warning.
- * - `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other servers, and log a warning.
+ * - `io.close()` waits up to 5 seconds for pending requests. After that, broadcasts and requests no longer reach other
+ *   servers, and log a warning.
  */
 export type SocketOptions = {
   /** Servers with the same name form one cluster. Default: `socket.io`. */
@@ -28,10 +30,10 @@ export type SocketOptions = {
   /**
    * Stores sessions and missed events for socket.io's `connectionStateRecovery`. Nothing else needs a group.
    *
-   * Each server keeps its latest 8 MiB of events there, and delivery does not wait for these writes. A client starts a new session
-   * (`socket.recovered` is false) if its server crashed, the group has no quorum, or any event since the last one that it received, even one for
-   * another room, is unavailable: expired, beyond the 8 MiB, or above 1 MiB. If some clients rarely get events, broadcast a small one
-   * to everyone regularly.
+   * Each server keeps its latest 8 MiB of events there, and delivery does not wait for these writes. A client starts a
+   * new session (`socket.recovered` is false) if its server crashed, the group has no quorum, or any event since the
+   * last one that it received, even one for another room, is unavailable: expired, beyond the 8 MiB, or above 1 MiB. If
+   * some clients rarely get events, broadcast a small one to everyone regularly.
    */
   readonly group?: CollectionGroup | undefined;
 };
@@ -56,8 +58,8 @@ const DURATION_MAX_MS = 30 * 86_400_000;
  * `serverSideEmit` reach every server: `new Server({ adapter: socketAdapter(Adapter, network) })`. A server that is
  * disconnected or far behind misses messages, and only logs a warning.
  *
- * It needs no quorum: servers that can reach each other form a cluster, and a dead server is dropped immediately. Only `connectionStateRecovery`
- * needs a `group`. `SocketOptions` lists the limits.
+ * It needs no quorum: servers that can reach each other form a cluster, and a dead server is dropped immediately. Only
+ * `connectionStateRecovery` needs a `group`. `SocketOptions` lists the limits.
  *
  * @param Base - `Adapter` from the socket.io-adapter package. Its `ClusterAdapterWithHeartbeat` works too
  * @throws `bad-option`
@@ -95,7 +97,11 @@ function boundMethods(object: object, names: readonly string[]): object {
   return Object.fromEntries(names.map((name) => [name, Reflect.get(object, name).bind(object)]));
 }
 
-/** Skips socket.io's cluster adapters, which old versions lack, and which delay local delivery. @throws `bad-option` */
+/**
+ * Skips socket.io's cluster adapters, which old versions lack, and which delay local delivery.
+ *
+ * @throws `bad-option`
+ */
 function inMemoryClassOf(Base: unknown): AdapterClass {
   let found = Base;
   while (typeof found === "function" && found.prototype?.onMessage !== undefined) found = Object.getPrototypeOf(found);

@@ -47,7 +47,11 @@ export class PendingRequests {
     return [...this.#pending.values()].some(({ isDone }) => !isDone);
   }
 
-  /** Returns the id of the request. @throws `overloaded` */
+  /**
+   * Returns the id of the request.
+   *
+   * @throws `overloaded`
+   */
   add(request: ServerRequest): string {
     if (this.#pending.size >= LIMITS.socketRequestsMax) {
       const message = `${this.#pending.size} socket.io requests are already waiting for other servers; await some first`;

@@ -8,7 +8,11 @@ import { isMessagePack, pack, unpack, withBuffers } from "./value-serialization.
 
 const PART_BYTES = 1024 * 1024;
 
-/** Encodes an envelope that cannot be sent as it is, or not yet. @throws `too-large` */
+/**
+ * Encodes an envelope that cannot be sent as it is, or not yet.
+ *
+ * @throws `too-large`
+ */
 export function packEnvelope(envelope: SocketEnvelope): Uint8Array {
   const packed = pack(envelope);
   const bytesMax = LIMITS.socketMessageBytesMax;

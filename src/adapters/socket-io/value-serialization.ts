@@ -104,7 +104,9 @@ function bufferOf(bytes: ArrayBuffer | ArrayBufferView): Buffer {
 const FORMAT = { messagePack: 1, json: 2 } as const;
 const BYTES_KEY = "mosaik:base64";
 
-/** Encodes the result of `plainOf`. Falls back to JSON, because our MessagePack limits the number of items in a value. */
+/**
+ * Encodes the result of `plainOf`. Falls back to JSON, because our MessagePack limits the number of items in a value.
+ */
 export function pack(value: unknown): Uint8Array {
   try {
     return Buffer.concat([Uint8Array.of(FORMAT.messagePack), encodeMessagePack(value, 2).bytes]);

@@ -48,7 +48,11 @@ export interface BucketReply {
 const MAX_REPLY_BYTES = 16 << 20;
 const TRANSIENT_ERRORS = new Set(["RequestTimeout", "InternalError", "SlowDown", "OperationAborted", "BadDigest"]);
 
-/** Follows no redirect, so that the credentials reach only the configured host. @throws `CliFailure`, or the signal's reason */
+/**
+ * Follows no redirect, so that the credentials reach only the configured host.
+ *
+ * @throws `CliFailure`, or the signal's reason
+ */
 export async function sendToBucket(
   settings: BucketSettings,
   request: BucketRequest,

@@ -8,7 +8,9 @@ export interface ListingPage {
   readonly nextToken: string | undefined;
 }
 
-/** Returns `undefined` for anything but a complete page, because a service starts empty if its bucket seems to be empty. */
+/**
+ * Returns `undefined` for anything but a complete page, because a service starts empty if its bucket seems to be empty.
+ */
 export function parseListing(xml: string, prefix: string): ListingPage | undefined {
   const [root = ""] = elementsOf(xml, "ListBucketResult");
   const isTruncated = textOf(root, "IsTruncated");

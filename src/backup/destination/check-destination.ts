@@ -12,8 +12,8 @@ import { isBucket, openDestination } from "./open-destination.ts";
 type Call = RunningCommand & { readonly settings: { readonly variables: Variables } };
 
 /**
- * Logs the warnings about a bucket's settings, and rejects a mistyped destination. If that already has backups, it only warns, because they may be
- * the only ones.
+ * Logs the warnings about a bucket's settings, and rejects a mistyped destination. If that already has backups, it only
+ * warns, because they may be the only ones.
  *
  * @throws `CliFailure`
  */

@@ -8,7 +8,10 @@ export interface DestinationEntry {
 
 export type DestinationContent = Uint8Array | { readonly file: string };
 
-/** A flat set of files in a folder or a bucket. Every method fails with a `CliFailure`, or with the reason of the aborted signal. */
+/**
+ * A flat set of files in a folder or a bucket. Every method fails with a `CliFailure`, or with the reason of the
+ * aborted signal.
+ */
 export interface Destination {
   /** Names the destination in messages, and contains no secret. */
   readonly label: string;

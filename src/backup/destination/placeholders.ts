@@ -3,7 +3,9 @@ import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { pointIdOf } from "../series/names.ts";
 
-/** An empty file with a name that backups use is a damaged or unfinished backup. A bucket lists a subfolder as `NAME/`. */
+/**
+ * An empty file with a name that backups use is a damaged or unfinished backup. A bucket lists a subfolder as `NAME/`.
+ */
 export function isPlaceholder(name: string, bytes: number): boolean {
   return bytes === 0 && pointIdOf(name) === undefined && !/(\/|\.(json|part|sqlite|backup))$/.test(name);
 }

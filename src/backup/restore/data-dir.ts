@@ -7,7 +7,11 @@ import { lockDirectory, realFileSystem } from "../../storage/file/index.ts";
 import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
 
-/** Runs `work` while no node can open the directory. @throws `CliFailure` if a node runs there */
+/**
+ * Runs `work` while no node can open the directory.
+ *
+ * @throws `CliFailure` if a node runs there
+ */
 export async function whileLocked<T>(dataDir: string, work: () => Promise<T>): Promise<T> {
   const lock = await lockDirectory(realEnv(), dataDir).catch((cause: unknown) => {
     if (!MosaikError.is(cause, "data-dir-locked")) throw cause;
@@ -16,7 +20,10 @@ export async function whileLocked<T>(dataDir: string, work: () => Promise<T>): P
   return work().finally(() => lock.release());
 }
 
-/** Runs `work`, which changes all groups. If it fails or the process dies, no node starts there until the command has been repeated. */
+/**
+ * Runs `work`, which changes all groups. If it fails or the process dies, no node starts there until the command has
+ * been repeated.
+ */
 export async function whileUnfinished<T>(
   dataDir: string,
   command: keyof typeof UNFINISHED,
@@ -48,7 +55,11 @@ export function listPending(dataDir: string): readonly string[] {
     .map((name) => join(folder, name));
 }
 
-/** No worker looks for a backup in the directory that they share, so they would start empty. @throws `CliFailure` */
+/**
+ * No worker looks for a backup in the directory that they share, so they would start empty.
+ *
+ * @throws `CliFailure`
+ */
 export async function checkNotShared(dataDir: string): Promise<void> {
   const names = await files.readdir(dataDir).catch((): string[] => []);
   const worker = names.sort().find((name) => /^worker-\d+$/.test(name));
@@ -73,7 +84,11 @@ function listMissingFolders(path: string): readonly string[] {
   return existsSync(path) || path === dirname(path) ? [] : [...listMissingFolders(dirname(path)), path];
 }
 
-/** The service's user could not open a data directory created by root. @throws `CliFailure` */
+/**
+ * The service's user could not open a data directory created by root.
+ *
+ * @throws `CliFailure`
+ */
 export async function checkOwner(dataDir: string): Promise<void> {
   if (process.geteuid?.() !== 0 || existsSync(dataDir)) return;
   const text = `${dataDir} does not exist, and the service could not open it if root created it`;

@@ -13,7 +13,11 @@ import {
 import { CliFailure, EXIT } from "../../terminal/index.ts";
 import { giveToOwner, listPending, namesIn, whileLocked, whileUnfinished } from "./data-dir.ts";
 
-/** Finds the folders of a group. Changes nothing. @throws `CliFailure` if the directory has never held the group */
+/**
+ * Finds the folders of a group. Changes nothing.
+ *
+ * @throws `CliFailure` if the directory has never held the group
+ */
 export async function findFolders(dataDir: string, network: string, group: string): Promise<GroupFolders> {
   const found = await foldersOf(dataDir, idOfName(UniqueId.from(network), group));
   if (found.folders.length > 0 || found.hasCopyAside) return found;
@@ -36,7 +40,11 @@ export async function discardGroup(dataDir: string, network: string, group: stri
   });
 }
 
-/** Finds the folders of all groups. Changes nothing. @throws `CliFailure` unless `discardAll` may run there */
+/**
+ * Finds the folders of all groups. Changes nothing.
+ *
+ * @throws `CliFailure` unless `discardAll` may run there
+ */
 export async function findAllFolders(dataDir: string): Promise<readonly string[]> {
   checkDiscardable(dataDir);
   const groups = await Promise.all(listGroupIds(dataDir).map((id) => foldersOf(dataDir, id)));
@@ -63,7 +71,12 @@ function checkDiscardable(dataDir: string): void {
   throw new CliFailure(EXIT.no, "no-group", `${dataDir} is not the data directory of a node: ${fix}`);
 }
 
-/** Moves all groups to `aside/`. May be repeated after a failure. @returns their new paths @throws like `discardGroup` */
+/**
+ * Moves all groups to `aside/`. May be repeated after a failure.
+ *
+ * @returns their new paths
+ * @throws like `discardGroup`
+ */
 export async function discardAll(dataDir: string): Promise<readonly string[]> {
   // Locking writes to the directory, so a wrong path must fail first, and a new volume must stay empty.
   checkDiscardable(dataDir);
@@ -75,7 +88,11 @@ export function listGroupIds(dataDir: string): readonly string[] {
   return [...new Set(GROUP_FOLDERS.flatMap((kind) => namesIn(join(dataDir, kind))))];
 }
 
-/** Moves all groups of a locked directory. @returns their new paths */
+/**
+ * Moves all groups of a locked directory.
+ *
+ * @returns their new paths
+ */
 export async function moveAllAside(dataDir: string): Promise<readonly string[]> {
   const groups = await Promise.all(listGroupIds(dataDir).map((id) => foldersOf(dataDir, id)));
   for (const group of groups) await moveAsideAsOwner(dataDir, group);

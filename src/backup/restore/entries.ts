@@ -30,7 +30,11 @@ export function badBackup(text: string): CliFailure {
   return new CliFailure(EXIT.no, "not-readable", `${text}. Nothing was changed`);
 }
 
-/** Passes each group's file to `reader`. @throws `CliFailure`; errors of `reader` and of the file system */
+/**
+ * Passes each group's file to `reader`.
+ *
+ * @throws `CliFailure`; errors of `reader` and of the file system
+ */
 export async function readEntries(source: string, signal: AbortSignal, reader: EntryReader): Promise<Manifest> {
   if (isPipe(source)) return readArchive(readPipe(source, signal), reader);
   if (!existsSync(source)) throw badBackup(`${source} does not exist`);

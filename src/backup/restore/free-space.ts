@@ -23,7 +23,10 @@ export async function checkFreeSpace(dataDir: string, bytes: number): Promise<vo
   if (shortage !== undefined) throw shortage;
 }
 
-/** Returns the space that restoring a backup takes. A database's backup becomes its file, but a node writes any other state again as a snapshot. */
+/**
+ * Returns the space that restoring a backup takes. A database's backup becomes its file, but a node writes any other
+ * state again as a snapshot.
+ */
 export function spaceFor(bytes: number, isDatabase: boolean): number {
   return isDatabase ? bytes : 2 * bytes;
 }

@@ -30,7 +30,11 @@ export interface GroupRestore {
 export interface RestoreTarget {
   readonly dataDir: string;
   readonly network: () => string;
-  /** Asks the node. @returns undefined if none runs there */
+  /**
+   * Asks the node.
+   *
+   * @returns undefined if none runs there
+   */
   readonly findGroup: () => Promise<FoundGroup | undefined>;
 }
 
@@ -114,7 +118,11 @@ async function copyVerified(
   return { backup, bytes };
 }
 
-/** Only SQLite can tell whether the service will accept the file. @throws `snapshot-refused`, `CliFailure` */
+/**
+ * Only SQLite can tell whether the service will accept the file.
+ *
+ * @throws `snapshot-refused`, `CliFailure`
+ */
 async function checkImport(
   { output, signals }: RunningCommand,
   path: string,
@@ -127,7 +135,10 @@ async function checkImport(
   await tryRestore(path, withProgress(output, "checking", pieces), `${path}.check`, signals.asked);
 }
 
-/** @param source - undefined for a backup that does not name its group @throws `CliFailure` */
+/**
+ * @param source - undefined for a backup that does not name its group
+ * @throws `CliFailure`
+ */
 function checkSource(file: string, source: string | undefined, expected: string): void {
   if (source === undefined || source === expected) return;
   const text = `${file} is a backup of group \`${source}\`, not of \`${expected}\``;
@@ -135,7 +146,11 @@ function checkSource(file: string, source: string | undefined, expected: string)
   throw new CliFailure(EXIT.no, "wrong-group", `${text}: ${fix}`);
 }
 
-/** A SQLite file without its journal lacks its latest writes, or has half of a transaction. @throws `CliFailure` */
+/**
+ * A SQLite file without its journal lacks its latest writes, or has half of a transaction.
+ *
+ * @throws `CliFailure`
+ */
 async function checkJournals(file: string, acceptsLoss: boolean): Promise<void> {
   const target = await files.realpath(file);
   const copy = "copy the database with `VACUUM INTO` in `sqlite3`, and restore that copy";

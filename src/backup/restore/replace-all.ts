@@ -80,7 +80,11 @@ async function putInPlace(dataDir: string, { moves }: StagedBackup): Promise<voi
   await real.syncDirectory(join(dataDir, RESTORE_FOLDER));
 }
 
-/** Warns of the groups in the directory that the backup lacks. @returns their ids, because a directory does not record names */
+/**
+ * Warns of the groups in the directory that the backup lacks.
+ *
+ * @returns their ids, because a directory does not record names
+ */
 export function warnOfOtherGroups(
   { output }: RunningCommand,
   dataDir: string,

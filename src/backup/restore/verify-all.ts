@@ -31,11 +31,17 @@ export interface BackupInput {
 
 export interface StagedBackup {
   readonly manifest: Manifest;
-  /** Each group's durable copy, and the path at which a node finds it. They are equal if an earlier run has put it there. */
+  /**
+   * Each group's durable copy, and the path at which a node finds it. They are equal if an earlier run has put it
+   * there.
+   */
   readonly moves: readonly { readonly from: string; readonly to: string }[];
 }
 
-/** Verifies a backup without storing it. The files of an archive can be read only once, so they are only compared with the manifest. */
+/**
+ * Verifies a backup without storing it. The files of an archive can be read only once, so they are only compared with
+ * the manifest.
+ */
 export async function verifyAll(call: RunningCommand, { source, onManifest }: BackupInput): Promise<Manifest> {
   if (typeof source !== "string") {
     onManifest(source.manifest);
@@ -53,7 +59,11 @@ export async function verifyAll(call: RunningCommand, { source, onManifest }: Ba
   return manifest;
 }
 
-/** Copies a backup into the empty folder `staging`, and verifies the copy. @throws `CliFailure` */
+/**
+ * Copies a backup into the empty folder `staging`, and verifies the copy.
+ *
+ * @throws `CliFailure`
+ */
 export async function stageAll(
   call: RunningCommand,
   input: BackupInput,
@@ -140,7 +150,10 @@ function fileOf<File extends { sha256: string }>(group: ManifestGroup, found: Re
   throw badBackup(`${group.file} does not match the manifest, so it is damaged or was edited: use a different backup`);
 }
 
-/** @param scratch - see `tryRestore`. @throws `CliFailure` */
+/**
+ * @param scratch - see `tryRestore`.
+ * @throws `CliFailure`
+ */
 async function checkContent(
   call: RunningCommand,
   group: ManifestGroup,

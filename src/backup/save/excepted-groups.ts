@@ -11,7 +11,11 @@ export class ExceptedGroups {
     this.#output = output;
   }
 
-  /** Warns of unknown names, the first time that `listJoined` finds any group. @param keyOf - converts a name to the form in that list */
+  /**
+   * Warns of unknown names, the first time that `listJoined` finds any group.
+   *
+   * @param keyOf - converts a name to the form in that list
+   */
   async checkOnce(
     listJoined: () => Promise<readonly string[]>,
     keyOf: (name: string) => string = (name) => name,

@@ -13,7 +13,10 @@ function exceptOption(group: string): string {
 
 /** A group that cannot be saved now, but may recover. Every group is in this state during a restore. */
 export class GroupUnavailable extends CliFailure {
-  /** The message for a command that retries. It does not advise `--except`, which would leave the group out of all later backups. */
+  /**
+   * The message for a command that retries. It does not advise `--except`, which would leave the group out of all later
+   * backups.
+   */
   readonly reason: string;
 
   constructor(group: string, code: string, reason: string) {
@@ -23,7 +26,9 @@ export class GroupUnavailable extends CliFailure {
   }
 }
 
-/** True if a step failed because the application has closed the group. A node that is shutting down fails in other ways. */
+/**
+ * True if a step failed because the application has closed the group. A node that is shutting down fails in other ways.
+ */
 export function isGroupClosed(error: unknown): boolean {
   return failureOf(error).code === "no-group";
 }

@@ -61,7 +61,11 @@ export function encodeManifest(manifest: Manifest): string {
   return `${JSON.stringify(manifest, undefined, 2)}\n`;
 }
 
-/** Validates a manifest, and drops the fields that it does not know. @throws `CliFailure` with the code `bad-manifest` */
+/**
+ * Validates a manifest, and drops the fields that it does not know.
+ *
+ * @throws `CliFailure` with the code `bad-manifest`
+ */
 export function parseManifest(text: string): Manifest {
   const { version, network, createdAt, groups, except }: Record<string, unknown> = Object(parseJson(text));
   if (isCount(version) && version > 1) throw badManifest("is from a newer version of mosaik: upgrade this one");

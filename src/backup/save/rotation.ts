@@ -1,4 +1,7 @@
-/** Keeps the latest backups in folders that are named after their time. A folder has such a name only while it is complete. */
+/**
+ * Keeps the latest backups in folders that are named after their time. A folder has such a name only while it is
+ * complete.
+ */
 import { existsSync, promises as files } from "node:fs";
 import { join } from "node:path";
 import { realFileSystem } from "../../storage/file/index.ts";
@@ -26,15 +29,16 @@ interface StoredBackup extends Manifest {
 }
 
 /**
- * Adds a backup to `parent`, and only then deletes the same network's backups beyond `keep`. The new one and marked ones count, but always stay. The
- * last backup of a missing group stays too.
+ * Adds a backup to `parent`, and only then deletes the same network's backups beyond `keep`. The new one and marked
+ * ones count, but always stay. The last backup of a missing group stays too.
  */
 export async function rotate(
   parent: string,
   keep: number,
   write: (folder: string) => Promise<WrittenBackup>,
 ): Promise<RotatedBackup> {
-  // They may take the disk space that this backup needs. A failure must not prevent the backup, and the second attempt reports it.
+  // They may take the disk space that this backup needs. A failure must not prevent the backup, and the second attempt
+  // reports it.
   await removeLeftovers(parent).catch(() => undefined);
   const folder = join(parent, new Date().toISOString().replaceAll(":", "-"));
   const written = await write(`${folder}.part`);
@@ -121,7 +125,10 @@ async function removeIfAbandoned(folder: string): Promise<void> {
   await remove(folder);
 }
 
-/** Renames the folder first, so that a crash leaves no partial backup under its name, and a stalled command cannot complete it. */
+/**
+ * Renames the folder first, so that a crash leaves no partial backup under its name, and a stalled command cannot
+ * complete it.
+ */
 async function remove(folder: string): Promise<void> {
   const deleted = folder.replace(/(\.part)?$/, ".deleted");
   await files.rename(folder, deleted);

@@ -1,10 +1,11 @@
 /**
- * Saves groups so that each sender agrees with the queues that its outbox feeds, without a commit across groups. A sender is a database, or a state
- * machine with `emits`.
+ * Saves groups so that each sender agrees with the queues that its outbox feeds, without a commit across groups. A
+ * sender is a database, or a state machine with `emits`.
  *
- * - No job comes from a write that the backup lacks, because the queues are saved first, and the sender's leader confirms that its backup is current.
- * - No message is lost, because it is deleted only after its delivery, and the queue's group confirms that it received nothing from before its own
- *   backup until the sender's had started.
+ * - No job comes from a write that the backup lacks, because the queues are saved first, and the sender's leader
+ *   confirms that its backup is current.
+ * - No message is lost, because it is deleted only after its delivery, and the queue's group confirms that it received
+ *   nothing from before its own backup until the sender's had started.
  *
  * Neither depends on the pause, which only lets that check pass under load.
  *

@@ -11,6 +11,10 @@ export interface BackupSource {
   read(group: string): AsyncGenerator<Uint8Array, BackupSummary, void>;
   /** Runs the node's `readRevision`. Undefined if the node cannot tell, or is older than 0.8.0. */
   readRevision(group: string, intervalMs: number): Promise<string | undefined>;
-  /** Reports that the backups of these groups are stored. @param hasConflict - a different service writes to the same series */
+  /**
+   * Reports that the backups of these groups are stored.
+   *
+   * @param hasConflict - a different service writes to the same series
+   */
   complete(groups: readonly string[], hasConflict?: boolean): Promise<void>;
 }

@@ -4,7 +4,10 @@ import type { BackupListing } from "../../operate/index.ts";
 import type { Output } from "../../terminal/index.ts";
 import type { BackupSource } from "./source.ts";
 
-/** Warns of the groups that the node has on disk but has not joined. A continuous backup repeats that only if the node has a further one. */
+/**
+ * Warns of the groups that the node has on disk but has not joined. A continuous backup repeats that only if the node
+ * has a further one.
+ */
 export class UnjoinedWarning {
   readonly #except: readonly string[];
   readonly #output: Pick<Output, "note">;

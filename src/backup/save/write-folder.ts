@@ -32,7 +32,11 @@ export interface WrittenBackup extends Omit<Manifest, "version"> {
   readonly groups: readonly SavedGroup[];
 }
 
-/** Removes what it has written if it fails. @throws `CliFailure`; errors of `source` and the file system */
+/**
+ * Removes what it has written if it fails.
+ *
+ * @throws `CliFailure`; errors of `source` and the file system
+ */
 export async function writeFolder(
   source: BackupSource,
   folder: string,
@@ -84,7 +88,11 @@ export async function writeFolder(
   }
 }
 
-/** Lists the groups to save. @throws `CliFailure` if there is none */
+/**
+ * Lists the groups to save.
+ *
+ * @throws `CliFailure` if there is none
+ */
 export async function listGroups(source: BackupSource, except: readonly string[]): Promise<BackupListing> {
   const { network, groups: joined } = await source.list();
   if (joined.length === 0)

@@ -82,7 +82,10 @@ export async function captureGroups(options: CaptureOptions): Promise<SavedGroup
   });
 }
 
-/** A pause writes to the queue's group, which would then never be unchanged. If a message is delivered after all, the next attempt pauses. */
+/**
+ * A pause writes to the queue's group, which would then never be unchanged. If a message is delivered after all, the
+ * next attempt pauses.
+ */
 function withoutFirstPause(control: BackupSource["controlOutbox"]): BackupSource["controlOutbox"] {
   let firstId: string | undefined;
   return (group, { action, id }) => {

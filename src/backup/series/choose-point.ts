@@ -11,7 +11,12 @@ import type { SeriesReader } from "./series-reader.ts";
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?) ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?)$/;
 
-/** Parses the value of `--before`. @returns a point's id, or a time in milliseconds @throws `CliFailure` */
+/**
+ * Parses the value of `--before`.
+ *
+ * @returns a point's id, or a time in milliseconds
+ * @throws `CliFailure`
+ */
 export function parseBefore(text: string): string | number {
   const id = pointIdOf(text) ?? text;
   if (isPointId(id)) return id;
@@ -30,7 +35,10 @@ export function describeRange({ destination, ids }: SeriesReader): string {
   return `${destination.label} has ${ids.length} backups, from ${describePoint(first)} to ${describePoint(last)}`;
 }
 
-/** @param before - from `parseBefore` @throws `SeriesDamage`, `CliFailure` */
+/**
+ * @param before - from `parseBefore`
+ * @throws `SeriesDamage`, `CliFailure`
+ */
 export async function choosePoint(
   series: SeriesReader,
   before: string | number | undefined,

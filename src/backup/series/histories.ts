@@ -1,7 +1,8 @@
 /**
  * Finds out whether two services write to one series. A history is the incarnations of a service's groups on disk.
  *
- * After a restore, one history follows another. They conflict if one continues after a different one has begun, until only one has written for a day.
+ * After a restore, one history follows another. They conflict if one continues after a different one has begun, until
+ * only one has written for a day.
  */
 import { startOf } from "../../groups/index.ts";
 import type { BackupGroup } from "../../operate/index.ts";

@@ -1,8 +1,8 @@
 /**
  * The format that stores some or all pages of a group's backup.
  *
- * A file is a sequence of blocks, each a length and that many bytes of raw deflate. A block inflates to at most 256 pages, each after its index.
- * Only the last page of a backup may be short. Numbers have 32 bits, big-endian.
+ * A file is a sequence of blocks, each a length and that many bytes of raw deflate. A block inflates to at most 256
+ * pages, each after its index. Only the last page of a backup may be short. Numbers have 32 bits, big-endian.
  */
 import { createHash } from "node:crypto";
 import { constants, deflateRawSync, inflateRawSync } from "node:zlib";

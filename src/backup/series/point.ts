@@ -62,7 +62,11 @@ export function decodePoint(id: string, bytes: Buffer): SeriesPoint {
   });
 }
 
-/** Runs a decoder, which rejects the file by throwing or by returning undefined. @throws `SeriesDamage` */
+/**
+ * Runs a decoder, which rejects the file by throwing or by returning undefined.
+ *
+ * @throws `SeriesDamage`
+ */
 export function orDamaged<T>(file: string, decode: () => T | undefined): T {
   try {
     const value = decode();

@@ -11,7 +11,11 @@ import { PAGE_BYTES } from "./pages.ts";
 import { SeriesDamage, type SeriesPoint } from "./point.ts";
 import type { SeriesReader } from "./series-reader.ts";
 
-/** Writes each group's file durably. Increments are applied in place, so a file is hashed only once. @throws `SeriesDamage` */
+/**
+ * Writes each group's file durably. Increments are applied in place, so a file is hashed only once.
+ *
+ * @throws `SeriesDamage`
+ */
 export async function rebuild(
   series: SeriesReader,
   { id, backup }: SeriesPoint,
@@ -36,7 +40,10 @@ export async function rebuild(
   }
 }
 
-/** Returns an error that names the last point before the damage whose files are all intact. During a conflict, it stays in the chosen history. */
+/**
+ * Returns an error that names the last point before the damage whose files are all intact. During a conflict, it stays
+ * in the chosen history.
+ */
 export async function explainDamage(
   series: SeriesReader,
   damage: SeriesDamage,

@@ -10,8 +10,8 @@ const REQUEST_BYTES = 16 * 1_024;
 const NEGLIGIBLE_BYTES = 4 * 1_024 * 1_024;
 
 /**
- * False if the chain of `latestId` is a day old, or if its increments cost more to download than its full backup. A new chain must first grow that
- * much again, so a crash loop does not store one full backup after another.
+ * False if the chain of `latestId` is a day old, or if its increments cost more to download than its full backup. A new
+ * chain must first grow that much again, so a crash loop does not store one full backup after another.
  */
 export function isWorthResuming({ ids, files }: SeriesReader, latestId: string, nowMs: number): boolean {
   const fullId = ids.find((id) => chainOf(id) === chainOf(latestId)) ?? latestId;

@@ -13,7 +13,11 @@ export interface RoundSchedule {
   readonly signal: AbortSignal;
 }
 
-/** Repeats `round` until the signal aborts, and rests at least as long as it ran. @throws wrong usage, which no retry can fix */
+/**
+ * Repeats `round` until the signal aborts, and rests at least as long as it ran.
+ *
+ * @throws wrong usage, which no retry can fix
+ */
 export async function repeatRounds(
   { env, intervalMs, output, signal }: RoundSchedule,
   round: () => Promise<unknown>,

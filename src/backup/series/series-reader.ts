@@ -54,7 +54,11 @@ export class SeriesReader {
     }
   }
 
-  /** Returns a point and its bases, with the full backup last. @throws like `readPoint` */
+  /**
+   * Returns a point and its bases, with the full backup last.
+   *
+   * @throws like `readPoint`
+   */
   async readChain(id: string): Promise<readonly SeriesPoint[]> {
     const candidates = this.ids.filter((other) => other <= id && chainOf(other) === chainOf(id));
     for (const batch of inBatches(candidates)) await Promise.all(batch.map((other) => this.findPoint(other)));
@@ -68,7 +72,11 @@ export class SeriesReader {
     return chain;
   }
 
-  /** Passes on each stored version of a group's pages, oldest first. They are valid only if this resolves. @throws like `readPoint` */
+  /**
+   * Passes on each stored version of a group's pages, oldest first. They are valid only if this resolves.
+   *
+   * @throws like `readPoint`
+   */
   async readPages(chain: readonly SeriesPoint[], group: ManifestGroup, onPage: PageReceiver): Promise<void> {
     await this.#readFiles(filesOf(chain, group.name), (index, page) => {
       // The file may have shrunk since.
@@ -76,7 +84,11 @@ export class SeriesReader {
     });
   }
 
-  /** Checks the files that a point needs, except for those that were already read. @throws like `readPoint` */
+  /**
+   * Checks the files that a point needs, except for those that were already read.
+   *
+   * @throws like `readPoint`
+   */
   async verify(id: string): Promise<void> {
     const chain = await this.readChain(id);
     const needed = (await this.readPoint(id)).backup.groups.flatMap(({ name }) => filesOf(chain, name));
@@ -121,7 +133,11 @@ export class SeriesReader {
   }
 }
 
-/** Lists the files that make up a group at the first point of `chain`, oldest first. @throws `SeriesDamage` */
+/**
+ * Lists the files that make up a group at the first point of `chain`, oldest first.
+ *
+ * @throws `SeriesDamage`
+ */
 export function filesOf(chain: readonly SeriesPoint[], group: string): readonly PagesFile[] {
   const files: PagesFile[] = [];
   for (const { id, backup, pages } of chain) {

@@ -29,7 +29,10 @@ import { isWorthResuming, readBaselines } from "./resume.ts";
 import { filesOf, SeriesReader } from "./series-reader.ts";
 import { withWorkFolder } from "./work-folder.ts";
 
-/** S3 lists this many names per request. A longer listing is used for several rounds, so that each costs about one request. */
+/**
+ * S3 lists this many names per request. A longer listing is used for several rounds, so that each costs about one
+ * request.
+ */
 const NAMES_PER_ROUND = 1_000;
 const LAST_SEEN_MAX = 1_000;
 
@@ -74,7 +77,11 @@ export class SeriesWriter {
     this.#options = options;
   }
 
-  /** Resolves once the destination has the node's current state. @throws `CliFailure`; errors of `source` and the destination */
+  /**
+   * Resolves once the destination has the node's current state.
+   *
+   * @throws `CliFailure`; errors of `source` and the destination
+   */
   async addPoint(source: BackupSource): Promise<SeriesRound> {
     const { except, intervalMs, nowMs, output } = this.#options;
     const readRevision = async (group: string): Promise<string | undefined> =>
@@ -150,7 +157,11 @@ export class SeriesWriter {
     return SeriesReader.open(this.#options.destination);
   }
 
-  /** Returns the latest readable point. @throws `CliFailure` if the destination holds something other than this network's series */
+  /**
+   * Returns the latest readable point.
+   *
+   * @throws `CliFailure` if the destination holds something other than this network's series
+   */
   async #findLatest(series: SeriesReader, network: string): Promise<SeriesPoint | undefined> {
     const { label } = series.destination;
     const fix = "choose a different folder or prefix";
@@ -239,7 +250,8 @@ export class SeriesWriter {
       if (fallen === undefined || (isOther && isRival)) continue;
       const text = "A group's position fell after this backup. Delete this file to let the backup expire.\n";
       await this.#mark(point.id, text);
-      // A history that returns has not restarted empty, and restoring its rival would lose writes. The conflict has its own warning.
+      // A history that returns has not restarted empty, and restoring its rival would lose writes. The conflict has its
+      // own warning.
       const hasReturned = isOther && this.#outline.some((known) => isSameHistory(known, groups));
       if (hasReturned) this.#reportedMarks.add(point.id);
       else
@@ -250,7 +262,10 @@ export class SeriesWriter {
     }
   }
 
-  /** Marks the points of the groups for which the manifest has no more space, because expiry would no longer know of them. */
+  /**
+   * Marks the points of the groups for which the manifest has no more space, because expiry would no longer know of
+   * them.
+   */
   async #markUnlisted(unlisted: PointContent["lastSeen"]): Promise<void> {
     const { except } = this.#options;
     const text = "This is the last backup of a group that is no longer joined. Delete this file to let it expire.\n";

@@ -1,4 +1,7 @@
-/** A temporary folder for one round or dry run. It is locked, so that the next command can tell which ones a killed process has left. */
+/**
+ * A temporary folder for one round or dry run. It is locked, so that the next command can tell which ones a killed
+ * process has left.
+ */
 import { promises as files } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -18,7 +21,12 @@ export class WorkFolder {
     this.path = path;
   }
 
-  /** Call this before each write. The folder takes at most half of the free space, because the node may use the same volume. @throws `CliFailure` */
+  /**
+   * Call this before each write. The folder takes at most half of the free space, because the node may use the same
+   * volume.
+   *
+   * @throws `CliFailure`
+   */
   async reserve(bytes: number): Promise<void> {
     this.#usedBytes += bytes;
     const free = await freeBytes(this.path);

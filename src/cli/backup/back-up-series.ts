@@ -21,7 +21,10 @@ export interface SeriesArguments {
   readonly except: readonly string[];
 }
 
-/** @param withSource - finds the node, which may be a different one in each round. @returns the exit code */
+/**
+ * @param withSource - finds the node, which may be a different one in each round.
+ * @returns the exit code
+ */
 export async function backUpSeries(
   call: Call,
   { path, every, keepDays: days, except }: SeriesArguments,
@@ -39,7 +42,8 @@ export async function backUpSeries(
   const round = async (isLast: boolean): Promise<void> => {
     await withSource(async (source) => {
       if (mayCreateFolder) {
-        // Wait for the service, because its `restore --if-empty` would take a new folder to mean that there is no backup.
+        // Wait for the service, because its `restore --if-empty` would take a new folder to mean that there is no
+        // backup.
         await source.list();
         const created = await files.mkdir(path, { recursive: true, mode: 0o700 });
         if (created !== undefined) await realFileSystem().syncDirectory(dirname(resolve(created)));
@@ -63,7 +67,10 @@ export async function backUpSeries(
   return EXIT.done;
 }
 
-/** A second point without a group counts as complete, so it must not follow immediately while the service is closing its groups. */
+/**
+ * A second point without a group counts as complete, so it must not follow immediately while the service is closing its
+ * groups.
+ */
 async function checkJoined(source: BackupSource, names: readonly string[]): Promise<void> {
   const { groups } = await source.list();
   const absent = names.find((name) => !groups.some((group) => group.name === name));

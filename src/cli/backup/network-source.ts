@@ -70,7 +70,10 @@ export async function withNetworkSource<T>(
   }
 }
 
-/** Repeats `choose` while all nodes time out. One long survey would instead wait for every dead host, in each round of `--every`. */
+/**
+ * Repeats `choose` while all nodes time out. One long survey would instead wait for every dead host, in each round of
+ * `--every`.
+ */
 async function waitForAnyNode(choose: () => Promise<BackupNode>, timeoutMs: number): Promise<BackupNode> {
   const { repeatWhileBusy } = await import("../../inspection/index.ts");
   const env = realEnv();

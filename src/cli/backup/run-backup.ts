@@ -73,7 +73,11 @@ export async function runBackup(call: BackupCall): Promise<number> {
   return backUpSeries(call, { path, every, keepDays, except: excepted.names }, withCheck);
 }
 
-/** A backup whose arguments are valid. @returns the exit code */
+/**
+ * A backup whose arguments are valid.
+ *
+ * @returns the exit code
+ */
 type PlannedBackup = (source: BackupSource) => Promise<number>;
 type Call = Pick<CliCall, "arguments" | "signals" | "output">;
 

@@ -6,8 +6,8 @@ import type { CliCall } from "../cli-command.ts";
 const LAST_BACKUP_MS = 25_000;
 
 /**
- * Repeats `round` until a signal stops the command. After SIGTERM, a round in flight finishes and one more follows, because the former may have read
- * its groups before the last writes.
+ * Repeats `round` until a signal stops the command. After SIGTERM, a round in flight finishes and one more follows,
+ * because the former may have read its groups before the last writes.
  *
  * @returns the exit code
  */

@@ -96,7 +96,10 @@ function syncTimes(dataDir: string): readonly number[] {
   }
 }
 
-/** Locks a new folder in the data directory, as a node would lock the directory itself. Reports only a file system that cannot hold a lock. */
+/**
+ * Locks a new folder in the data directory, as a node would lock the directory itself. Reports only a file system that
+ * cannot hold a lock.
+ */
 export async function lockChecks(dataDir: string, given?: typeof lockDirectory): Promise<readonly Check[]> {
   const lock = given ?? (await import("../../storage/file/index.ts")).lockDirectory;
   let folder: string | undefined;
@@ -112,7 +115,11 @@ export async function lockChecks(dataDir: string, given?: typeof lockDirectory):
   }
 }
 
-/** Gets the configured tickets, and validates them if validators are configured too. @throws `CliFailure` for invalid variables */
+/**
+ * Gets the configured tickets, and validates them if validators are configured too.
+ *
+ * @throws `CliFailure` for invalid variables
+ */
 export async function ticketChecks(settings: Settings): Promise<{ checks: readonly Check[]; hasTickets: boolean }> {
   const [sources, validators] = [await ticketSources(settings), await ticketValidators(settings)];
   const checks: Check[] = [];

@@ -80,7 +80,11 @@ function printList({ size, items }: Awaited<ReturnType<CollectionReader["list"]>
   return EXIT.no;
 }
 
-/** A member answers with the key in each type that it has. @throws `CliFailure` if that leaves a choice */
+/**
+ * A member answers with the key in each type that it has.
+ *
+ * @throws `CliFailure` if that leaves a choice
+ */
 function withOneKey(content: ReadCollection, keyType: string | undefined): ReadCollection {
   const items = content.items.filter(({ key }) => keyType === undefined || typeof key === keyType);
   const [first, second] = items;
@@ -120,7 +124,10 @@ async function watch(
   }
 }
 
-/** Transient failures, such as a restart of all nodes. A node that is closing the group reports `no-collections` for a moment. */
+/**
+ * Transient failures, such as a restart of all nodes. A node that is closing the group reports `no-collections` for a
+ * moment.
+ */
 const PASSING: ReadonlySet<unknown> = new Set<ReadError["failure"]>([
   "unreachable",
   "no-group",
@@ -163,7 +170,10 @@ class Printer {
     this.#storedValue = decode;
   }
 
-  /** @returns false if there is more than it printed. @throws CliFailure if there is nothing */
+  /**
+   * @returns false if there is more than it printed.
+   * @throws CliFailure if there is nothing
+   */
   all(content: ReadCollection, name: string): boolean {
     const { kind, position, size, items } = content;
     this.#inspectKeysAndCodec(content);
@@ -218,7 +228,11 @@ class Printer {
     else this.#output.note("the group was restored or re-created, so all entries are printed again");
   }
 
-  /** Notes what decides how items are printed. @throws CliFailure if the user named a key, and there are none */
+  /**
+   * Notes what decides how items are printed.
+   *
+   * @throws CliFailure if the user named a key, and there are none
+   */
   #inspectKeysAndCodec({ kind, items, opened }: ReadCollection): void {
     for (const { key } of items) this.#keyTypes.add(typeof key);
     this.#hasCodec ||= opened?.hasCodec === true;

@@ -63,7 +63,10 @@ function nounOf(action: keyof typeof PAST): string {
   return action === "unschedule" ? "schedule" : "job";
 }
 
-/** @returns the ids of the jobs that were changed @throws `CliFailure`, which says how many were changed before */
+/**
+ * @returns the ids of the jobs that were changed
+ * @throws `CliFailure`, which says how many were changed before
+ */
 async function changeEach(
   queue: AnyQueue,
   action: keyof typeof PAST,

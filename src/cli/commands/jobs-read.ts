@@ -196,7 +196,11 @@ function integerOf(option: string, text: string | undefined, fallback: number, m
   throw wrongUsage(`\`--${option}\` must be an integer from ${min} to ${max}`);
 }
 
-/** Reads `--state`. @throws `CliFailure` */
+/**
+ * Reads `--state`.
+ *
+ * @throws `CliFailure`
+ */
 export function stateIn(text: string | undefined): (typeof JOB_COLUMNS)[number] | undefined {
   const state = JOB_COLUMNS.find((one) => one === text);
   if (state === undefined && text !== undefined)

@@ -9,8 +9,8 @@ import { durationMs, LISTEN_OPTIONS } from "../settings.ts";
 const EXPECT_MAX = 5;
 const GRACE_MS = 300;
 /**
- * The minimum time that a suspended leader keeps its leadership: an election takes at least a second, and the new leader waits
- * another second for the previous lease to expire.
+ * The minimum time that a suspended leader keeps its leadership: an election takes at least a second, and the new
+ * leader waits another second for the previous lease to expire.
  */
 const LEFT_MS = 1_500;
 

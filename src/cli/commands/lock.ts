@@ -57,8 +57,8 @@ Without --key-type, the KEY 7 locks "7", 7 and 7n, because the service may use a
 });
 
 /**
- * Acquires every key, because the service may take any of them later. All commands use the same order, so they do not deadlock. After a failure, closing
- * the network releases what was acquired.
+ * Acquires every key, because the service may take any of them later. All commands use the same order, so they do not
+ * deadlock. After a failure, closing the network releases what was acquired.
  *
  * @throws `CliFailure`, with `NOT_IN_TIME` if others hold the lock
  */

@@ -131,8 +131,9 @@ async function received(
 }
 
 /**
- * Streams have no acknowledgements, but a consumer ends its link only after it has taken every value from it. Closing waits for that, and drops
- * what is still in transit when its time is up. So a close that takes less time has lost nothing.
+ * Streams have no acknowledgements, but a consumer ends its link only after it has taken every value from it. Closing
+ * waits for that, and drops what is still in transit when its time is up. So a close that takes less time has lost
+ * nothing.
  */
 async function closeOrFail(producer: Producer<unknown>, signal: AbortSignal): Promise<void> {
   const startMs = performance.now();

@@ -109,7 +109,11 @@ function storedBytes(text: string): Uint8Array {
   return bytes;
 }
 
-/** Rejects plain JSON in place of a value that it cannot express. A new entry is compared with all others. @throws `CliFailure` */
+/**
+ * Rejects plain JSON in place of a value that it cannot express. A new entry is compared with all others.
+ *
+ * @throws `CliFailure`
+ */
 function checkPlain(map: AnyMap, key: Key): void {
   if (map.size === 0) return;
   try {

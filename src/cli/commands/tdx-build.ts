@@ -17,7 +17,10 @@ export async function buildFromFile({ arguments: [, file], output }: TdxCall): P
   return EXIT.done;
 }
 
-/** Paths are relative to the file, so the image does not depend on the working directory. `buildImage` validates the rest. */
+/**
+ * Paths are relative to the file, so the image does not depend on the working directory. `buildImage` validates the
+ * rest.
+ */
 function readImageOptions(file: string): ImageOptions {
   let options: unknown;
   try {

@@ -112,7 +112,12 @@ function statusText(result: QuoteVerdict): string {
   return `verified: ${result.status}${advisories}`;
 }
 
-/** Reads a file, or stdin for `-`. @param name - the argument or option, for messages. @throws `CliFailure` */
+/**
+ * Reads a file, or stdin for `-`.
+ *
+ * @param name - the argument or option, for messages.
+ * @throws `CliFailure`
+ */
 async function readInputFile(name: string, path: string, asked: AbortSignal): Promise<Buffer> {
   const controller = new AbortController();
   const stop = (): void => controller.abort();
@@ -144,7 +149,11 @@ function textOf(bytes: Uint8Array): string {
   return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
 }
 
-/** Accepts raw bytes, hex or base64. @throws `CliFailure` */
+/**
+ * Accepts raw bytes, hex or base64.
+ *
+ * @throws `CliFailure`
+ */
 function quoteIn(bytes: Uint8Array): Uint8Array {
   // A raw quote starts with a small 16-bit version, and no text has a zero there.
   if (bytes[1] === 0) return bytes;

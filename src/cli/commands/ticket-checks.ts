@@ -40,7 +40,11 @@ export function checkPeerId(name: string, text: string | undefined): PeerId {
   throw wrongUsage(`${name} must be a full peer id, as in \`network.peerId\`: 64 lower-case hex digits`);
 }
 
-/** The tickets configured in the environment, issued for a random peer id. @throws `CliFailure` */
+/**
+ * The tickets configured in the environment, issued for a random peer id.
+ *
+ * @throws `CliFailure`
+ */
 export async function ownTickets(settings: Settings): Promise<HeldTickets> {
   const sources = await ticketSources(settings);
   if (sources.length === 0) throw wrongUsage(`pass a token FILE, or ${HOW_TO_SHOW}`);
@@ -55,7 +59,12 @@ export async function ownTickets(settings: Settings): Promise<HeldTickets> {
   return { peer, contents, tickets };
 }
 
-/** The token in a file, or on stdin. @param shownBy - default: the peer that the token names. @throws `CliFailure` */
+/**
+ * The token in a file, or on stdin.
+ *
+ * @param shownBy - default: the peer that the token names.
+ * @throws `CliFailure`
+ */
 export async function tokenIn(path: string, shownBy: string | undefined): Promise<HeldTickets> {
   const given = shownBy === undefined ? undefined : checkPeerId("`--peer`", shownBy);
   const bytes = path === "-" ? await readInput() : readGiven({ name: "FILE", text: path });
@@ -76,7 +85,11 @@ export async function tokenIn(path: string, shownBy: string | undefined): Promis
   return { peer, contents: [content], tickets: [ticket] };
 }
 
-/** Validates tickets like a node does: each validator must accept one. @throws `CliFailure` with the reason */
+/**
+ * Validates tickets like a node does: each validator must accept one.
+ *
+ * @throws `CliFailure` with the reason
+ */
 export async function verdictOn(
   held: HeldTickets,
   validators: readonly TicketValidator[],
@@ -102,7 +115,10 @@ function undecided(reason: string): CliFailure {
   return new CliFailure(EXIT.unreachable, "undecided", `cannot validate the ticket: ${reason}`);
 }
 
-/** Undefined if the text is not a token. Also decodes unsigned and non-expiring tokens, so that users can see what is wrong. */
+/**
+ * Undefined if the text is not a token. Also decodes unsigned and non-expiring tokens, so that users can see what is
+ * wrong.
+ */
 function contentOf(text: string): TicketContent | undefined {
   if (!/^[\w-]+\.[\w-]+\.[\w-]*$/.test(text)) return undefined;
   const [header, claims] = text.split(".", 2).map(objectIn);
@@ -123,7 +139,11 @@ function objectIn(part: string): JsonObject | undefined {
   }
 }
 
-/** Stops reading once it has more than any token. @throws `CliFailure` */
+/**
+ * Stops reading once it has more than any token.
+ *
+ * @throws `CliFailure`
+ */
 async function readInput(): Promise<Buffer> {
   const timer = setTimeout(() => process.stdin.destroy(wrongUsage("timed out waiting for a token on stdin")), INPUT_MS);
   let bytes = Buffer.alloc(0);

@@ -75,7 +75,11 @@ async function makeKeys({ arguments: [, name], output }: Call): Promise<number> 
   return EXIT.done;
 }
 
-/** A key that is overwritten locks all nodes out. @throws `CliFailure` */
+/**
+ * A key that is overwritten locks all nodes out.
+ *
+ * @throws `CliFailure`
+ */
 function writeNew(path: string, text: string, mode: number): void {
   try {
     writeFileSync(path, text, { flag: "wx", mode });

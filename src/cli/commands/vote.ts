@@ -2,7 +2,10 @@ import { EXIT } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { asMember, DEFAULT_EXPECT, MEMBER_OPTIONS, untilStopped } from "../run-member.ts";
 
-/** The smallest `maxBytes` among the voters applies, so a voter that does not know the application's value must not set one that matters. */
+/**
+ * The smallest `maxBytes` among the voters applies, so a voter that does not know the application's value must not set
+ * one that matters.
+ */
 export const VOTER_OPTIONS = {
   leadership: "never",
   expect: DEFAULT_EXPECT,

@@ -8,7 +8,10 @@ import type { Output } from "../../terminal/index.ts";
 import { wrongUsage } from "../../terminal/index.ts";
 import type { Settings } from "../settings.ts";
 
-/** The content of the marker of an unfinished restore. An operator's restore leaves it empty, and may have chosen a different backup. */
+/**
+ * The content of the marker of an unfinished restore. An operator's restore leaves it empty, and may have chosen a
+ * different backup.
+ */
 export const IF_EMPTY_MARKER = "--if-empty\n";
 
 export function isOwnRestoreUnfinished(dataDir: string): boolean {
@@ -20,7 +23,11 @@ export function reportSkipped(output: Output, reason: string): void {
   output.print({ restored: false, reason }, `nothing was restored: ${reason}`);
 }
 
-/** Returns why nothing should be restored, if so. @throws if the service must not start */
+/**
+ * Returns why nothing should be restored, if so.
+ *
+ * @throws if the service must not start
+ */
 export async function findReasonToSkip(settings: Settings): Promise<string | undefined> {
   const dataDir = resolve(settings.requireDataDir());
   await checkNotShared(dataDir);

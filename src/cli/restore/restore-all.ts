@@ -18,7 +18,10 @@ type Call = Pick<CliCall, "output" | "settings" | "signals">;
 
 const SHARED_WARNING = "a group that other programs share rolls back for all of them";
 
-/** @param confirmed - the value of `--yes`. @returns the exit code */
+/**
+ * @param confirmed - the value of `--yes`.
+ * @returns the exit code
+ */
 export async function restoreAll(
   call: Call,
   source: BackupInput["source"],
@@ -67,7 +70,9 @@ async function dryRun(call: Call, input: BackupInput): Promise<number> {
   return process.stdin.isTTY ? EXIT.done : EXIT.usage;
 }
 
-/** `discard --all` on a different program's node would also discard that program's own groups, which the backup lacks. */
+/**
+ * `discard --all` on a different program's node would also discard that program's own groups, which the backup lacks.
+ */
 function describeNextSteps({ groups }: Manifest): string {
   const names = groups.map(({ name }) => `\`${name}\``).join(", ");
   return [

@@ -29,7 +29,12 @@ function whenTaken(found: FoundGroup | undefined): string {
   return found.isRestoring ? "the service will restore it within a few seconds" : "restart the service to restore it";
 }
 
-/** Asks the node in the data directory. @returns undefined if none runs there @throws `CliFailure` */
+/**
+ * Asks the node in the data directory.
+ *
+ * @returns undefined if none runs there
+ * @throws `CliFailure`
+ */
 async function findGroup(call: Pick<CliCall, "settings" | "signals">, group: string): Promise<FoundGroup | undefined> {
   try {
     return (await operateGroup(call, { task: "find-for-restore", group })) as FoundGroup;

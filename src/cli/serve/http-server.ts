@@ -17,7 +17,8 @@ const SERVER_OPTIONS = {
   headersTimeout: ARRIVAL_MS,
   requestTimeout: (1 + LIMITS.sqlRequestBytesMax / LIMITS.remoteRequestBytesMax) * ARRIVAL_MS,
   connectionsCheckingInterval: 2_000,
-  // A load balancer answers 502 if it reuses a connection that we are closing, so it must time out first. Some wait for ten minutes.
+  // A load balancer answers 502 if it reuses a connection that we are closing, so it must time out first. Some wait for
+  // ten minutes.
   keepAliveTimeout: 620_000,
   // TCP probes free the connections of hosts that have vanished.
   keepAlive: true,

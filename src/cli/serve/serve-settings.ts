@@ -1,4 +1,5 @@
-// Reads the arguments of `mosaik serve`. Each function throws a `CliFailure` that omits the value, which may be a misplaced secret.
+// Reads the arguments of `mosaik serve`. Each function throws a `CliFailure` that omits the value, which may be a
+// misplaced secret.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { LIMITS } from "../../env/index.ts";
@@ -130,7 +131,10 @@ export function endpointOf(values: CliValues<ServeOptions>): HttpEndpoint {
   throw wrongUsage("`--tls-key` does not match the first certificate in `--tls-cert`: put the server's own first");
 }
 
-/** Reads tokens that are separated by line ends or commas. A line that starts with `#` is a comment, and must never count as a token. */
+/**
+ * Reads tokens that are separated by line ends or commas. A line that starts with `#` is a comment, and must never
+ * count as a token.
+ */
 export function tokensOf(settings: Settings, variable: string): readonly string[] {
   const [file, inline] = [settings.given(`${variable}_FILE`), settings.given(variable)];
   const generate = "generate one with `mosaik secret`";

@@ -1,4 +1,6 @@
-/** A connection to a database, as a client of libsql's protocol: through a node's operator socket, or through a gateway. */
+/**
+ * A connection to a database, as a client of libsql's protocol: through a node's operator socket, or through a gateway.
+ */
 import { LIMITS, withAnySignal } from "../../env/index.ts";
 import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
 import type { CliCall } from "../cli-command.ts";
@@ -76,7 +78,11 @@ export class RemoteConnection {
     return answerOf(executed.response.result);
   }
 
-  /** Runs statements as one write. Never rejects. @returns undefined if nothing has run, because the node's version is before 0.8.0 */
+  /**
+   * Runs statements as one write. Never rejects.
+   *
+   * @returns undefined if nothing has run, because the node's version is before 0.8.0
+   */
   async batch(statements: readonly string[]): Promise<BatchAnswer | undefined> {
     try {
       const [{ error, response }] = await this.#send([{ type: "mosaik_batch", statements }]);

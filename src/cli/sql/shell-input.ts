@@ -7,7 +7,11 @@ import { wrongUsage } from "../../terminal/index.ts";
 
 const DOT_LINE = /^([ \t]*\.[a-z].*)$/im;
 
-/** As in `sqlite3`, a line that starts with a dot is a command only between statements. @returns `pending`, which further input must follow */
+/**
+ * As in `sqlite3`, a line that starts with a dot is a command only between statements.
+ *
+ * @returns `pending`, which further input must follow
+ */
 export function splitInput(text: string): { readonly entries: string[]; readonly pending: string } {
   const entries: string[] = [];
   let pending = "";
@@ -28,7 +32,10 @@ export function entriesOf(script: string): readonly string[] {
   return splitScript(pending).rest === "" ? entries : [...entries, pending];
 }
 
-/** @param file - undefined for standard input @param subject - names the file in an error */
+/**
+ * @param file - undefined for standard input
+ * @param subject - names the file in an error
+ */
 export async function readScript(file: string | undefined, subject: string, signal: AbortSignal): Promise<string> {
   let bytes: Buffer;
   try {

@@ -28,7 +28,12 @@ export class Shell {
     this.#onAnswer = onAnswer;
   }
 
-  /** Runs entries up to the first error or `.quit`. @param isFinal - no input follows @throws `CliFailure` */
+  /**
+   * Runs entries up to the first error or `.quit`.
+   *
+   * @param isFinal - no input follows
+   * @throws `CliFailure`
+   */
   async run(entries: readonly string[], isFinal = false): Promise<void> {
     try {
       await this.#runEntries(entries, isFinal);

@@ -1,4 +1,7 @@
-/** Holds a script's statements from `BEGIN` until `COMMIT`, and sends them as one write, which needs no writer lock and only one round trip. */
+/**
+ * Holds a script's statements from `BEGIN` until `COMMIT`, and sends them as one write, which needs no writer lock and
+ * only one round trip.
+ */
 import { boundaryOf } from "../../sqlite/text/index.ts";
 import { NO_ANSWER, type RemoteConnection } from "./remote-connection.ts";
 import type { ShellAnswer } from "./shell-output.ts";
@@ -12,13 +15,19 @@ export class StatementSender {
   /** Starts with `BEGIN`, unless it is empty. */
   readonly #held: string[] = [];
 
-  /** @param onAnswer - called for each statement before the one that fails. The answer is empty if the statement was held */
+  /**
+   * @param onAnswer - called for each statement before the one that fails. The answer is empty if the statement was
+   * held
+   */
   constructor(connection: RemoteConnection, onAnswer: (answer: ShellAnswer) => void) {
     this.#connection = connection;
     this.#onAnswer = onAnswer;
   }
 
-  /** @param isLast - no input follows @throws `CliFailure` */
+  /**
+   * @param isLast - no input follows
+   * @throws `CliFailure`
+   */
   async send(sql: string, isLast: boolean): Promise<void> {
     const boundary = boundaryOf(sql);
     const { mayWrite, isInTransaction } = this.#connection;
@@ -29,12 +38,20 @@ export class StatementSender {
     this.#onAnswer(await this.#connection.execute(sql, isLast));
   }
 
-  /** Sends the held statements one by one, which leaves their transaction open. @throws `CliFailure` */
+  /**
+   * Sends the held statements one by one, which leaves their transaction open.
+   *
+   * @throws `CliFailure`
+   */
   async flush(): Promise<void> {
     for (const sql of this.#held.splice(0)) this.#onAnswer(await this.#connection.execute(sql, false));
   }
 
-  /** Drops the held statements after an error. @param count - how many of them came before that error */
+  /**
+   * Drops the held statements after an error.
+   *
+   * @param count - how many of them came before that error
+   */
   discard(count: number = this.#held.length): void {
     this.#held.length = 0;
     for (let at = 0; at < count; at++) this.#onAnswer(NO_ANSWER);

@@ -6,7 +6,8 @@ export type Point = GroupHistory["points"][number];
 const KEPT_MS = 15 * 60_000;
 
 /**
- * Caches the group history that nodes have reported, so that only new points are requested. Points are kept after a node stops.
+ * Caches the group history that nodes have reported, so that only new points are requested. Points are kept after a
+ * node stops.
  *
  * It is bounded by the nodes of a survey, their groups, and the points of a quarter of an hour.
  */

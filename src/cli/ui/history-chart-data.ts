@@ -78,7 +78,10 @@ function stepsOf(nodes: readonly (readonly Point[])[], edges: readonly number[])
   return { writes, callMs };
 }
 
-/** Estimates what a node had counted at each of these times, as if it counted evenly between two points. Undefined where it does not know. */
+/**
+ * Estimates what a node had counted at each of these times, as if it counted evenly between two points. Undefined where
+ * it does not know.
+ */
 function pointsAt(points: readonly Point[], times: readonly number[]): readonly (Point | undefined)[] {
   let next = 0;
   return times.map((atMs) => {

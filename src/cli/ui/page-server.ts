@@ -12,7 +12,10 @@ const OWN_NAME = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 /** Open pages. Each has one request that does not end. */
 const READERS_MAX = 32;
 const CONNECTIONS_MAX = 128;
-/** The keep-alive interval. A survey can take up to `--timeout`, and the page must know that this command is still running. */
+/**
+ * The keep-alive interval. A survey can take up to `--timeout`, and the page must know that this command is still
+ * running.
+ */
 const KEEP_ALIVE_MS = 5_000;
 
 interface Refusal {
@@ -23,8 +26,8 @@ interface Refusal {
 /**
  * Serves the read-only dashboard, and a stream of updates to each browser window that shows it.
  *
- * It listens on loopback, which other local users and any website in the browser can reach. So each request for data needs the token, and
- * no request may come from another site.
+ * It listens on loopback, which other local users and any website in the browser can reach. So each request for data
+ * needs the token, and no request may come from another site.
  */
 export class PageServer {
   readonly #server: Server;

@@ -5,7 +5,10 @@ import type { Fetch, HttpResponse } from "../replies.ts";
 /** Below the five seconds after which a Node server closes an idle connection. */
 const IDLE_MS = 4_000;
 
-/** Ours, by the global agent whose proxy settings it has. All clients share them, and their idle sockets do not keep the process alive. */
+/**
+ * Ours, by the global agent whose proxy settings it has. All clients share them, and their idle sockets do not keep the
+ * process alive.
+ */
 const agents = new WeakMap<Agent, Agent>();
 /** When each socket last completed a response. */
 const usedMs = new WeakMap<Socket, number>();
@@ -36,7 +39,10 @@ function agentOf({ Agent, globalAgent }: Pick<typeof import("node:http"), "Agent
   return agent;
 }
 
-/** A process that was blocked or suspended has seen neither a socket's timeout nor its end yet. The agent skips destroyed sockets. */
+/**
+ * A process that was blocked or suspended has seen neither a socket's timeout nor its end yet. The agent skips
+ * destroyed sockets.
+ */
 function dropStaleSockets({ freeSockets }: Agent): void {
   const staleMs = Date.now() - IDLE_MS;
   for (const sockets of Object.values(freeSockets)) {

@@ -8,7 +8,10 @@ import { traceJobs } from "./trace-jobs.ts";
 type Callback = (...input: unknown[]) => unknown;
 type Collection = LockCalls & { work(handler: unknown, options?: unknown): Handle };
 
-/** `openClient`, with what the portable client has no means or no room for: async contexts, tracing, and warnings of deadlocks. */
+/**
+ * `openClient`, with what the portable client has no means or no room for: async contexts, tracing, and warnings of
+ * deadlocks.
+ */
 export const openNodeClient: typeof openClient = (given, url, options, defaultFetch) => {
   const env: TrackingEnv = { ...given, tracker: new AsyncReadTracker() };
   // A request carries the calls of many callers, so it must not get the `token` of the one that came first.

@@ -1,7 +1,12 @@
-// A client does not know a collection's kind, so a `WriteTarget` has a key only for a write that a map has too. A read tells the other kinds apart.
+// A client does not know a collection's kind, so a `WriteTarget` has a key only for a write that a map has too. A read
+// tells the other kinds apart.
 import { overlaps, type WriteTarget } from "../key-order.ts";
 
-/** Like `overlaps`, but it also knows the keys of sets, queues and priority queues. @param read - the method that reads the key */
+/**
+ * Like `overlaps`, but it also knows the keys of sets, queues and priority queues.
+ *
+ * @param read - the method that reads the key
+ */
 export function overlapsFor(read: string): typeof overlaps {
   return (target, name, key) => overlaps([target[0], target[1] ?? keyOf(target, read)], name, key);
 }

@@ -2,8 +2,8 @@ import { type Env, type Logger, SHUTDOWN, type Timer, tryWithin, type Wait } fro
 import type { Client, CollectionsState } from "../state/index.ts";
 
 /**
- * How long a process waits for its next command before it sends a confirmation instead. The delay grows with each confirmation, so a steady caller soon
- * sends none, and starts over after a pause that is longer than the maximum.
+ * How long a process waits for its next command before it sends a confirmation instead. The delay grows with each
+ * confirmation, so a steady caller soon sends none, and starts over after a pause that is longer than the maximum.
  */
 const DELAY_MS = { min: 1_000, factor: 5, max: 25_000 } as const;
 /** The time that a confirmation gets to commit and reach this member. */
@@ -29,8 +29,9 @@ export interface AnswerConfirmerOptions {
 /**
  * Removes taken items from the state once their caller has them, so that no later snapshot holds them.
  *
- * The state keeps a call's answer until the caller's next command confirms it (`Write.settled`). If none follows, this class sends an empty one, which
- * every version applies as a renewal. Its own answer holds no value, so it needs no confirmation.
+ * The state keeps a call's answer until the caller's next command confirms it (`Write.settled`). If none follows, this
+ * class sends an empty one, which every version applies as a renewal. Its own answer holds no value, so it needs no
+ * confirmation.
  */
 export class AnswerConfirmer {
   readonly #options: AnswerConfirmerOptions;
@@ -58,8 +59,8 @@ export class AnswerConfirmer {
   }
 
   /**
-   * Prepares a compaction: confirms this process's answers, and waits until the other processes have confirmed those that the state holds now. That wait
-   * ends when a running process would have done so, because the others may be dead.
+   * Prepares a compaction: confirms this process's answers, and waits until the other processes have confirmed those
+   * that the state holds now. That wait ends when a running process would have done so, because the others may be dead.
    */
   async confirmAll(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const { env, live, timeMs, until, logger, group } = this.#options;

@@ -28,10 +28,16 @@ export interface Reservation {
   release(): void;
 }
 
-/** Other processes cannot see what this one has in flight. At this share of the group's limit, it takes 16 of them to fill the free quarter. */
+/**
+ * Other processes cannot see what this one has in flight. At this share of the group's limit, it takes 16 of them to
+ * fill the free quarter.
+ */
 const IN_FLIGHT_SHARE = 1 / 64;
 
-/** Rejects the writes of caches that exceed their limits while the group is at version 1, which lacks `CachePut`. It evicts nothing. */
+/**
+ * Rejects the writes of caches that exceed their limits while the group is at version 1, which lacks `CachePut`. It
+ * evicts nothing.
+ */
 export class CacheHeadroom {
   readonly #options: HeadroomOptions;
   /** What the writes in flight add to the group, and to each cache. */
@@ -58,7 +64,10 @@ export class CacheHeadroom {
     if (state !== undefined) state.hasRefusedCache = true;
   }
 
-  /** @param budgetBytes - see `CachePut` @throws `group-full` */
+  /**
+   * @param budgetBytes - see `CachePut`
+   * @throws `group-full`
+   */
   reserve(name: string, puts: readonly Put[], budgetBytes: number): Reservation {
     const state = this.#options.state();
     const found = state?.find(name);

@@ -6,7 +6,10 @@ const PIECE_BYTES_MAX = 256 * 1_024;
 /** An upper bound for the codes, lengths and numbers of an operation. */
 const OPERATION_BYTES = 32;
 
-/** Splits operations that the library batches into commands of bounded count and size. An operation above the size gets its own command. */
+/**
+ * Splits operations that the library batches into commands of bounded count and size. An operation above the size gets
+ * its own command.
+ */
 export function* piecesOf<O extends Operation & { readonly key?: Key; readonly value?: string }>(
   operations: Iterable<O>,
 ): Generator<readonly O[], undefined, void> {

@@ -49,16 +49,19 @@ interface KeyQueue {
   readonly collection: string;
   readonly key: Key | undefined;
   readonly waiters: Waiter[];
-  /** Set once the held writes are the only plain ones: they wait for the places that existed at this position, but not beyond `endUs`. */
+  /**
+   * Set once the held writes are the only plain ones: they wait for the places that existed at this position, but not
+   * beyond `endUs`.
+   */
   hold: { readonly position: number; readonly endUs: number } | undefined;
 }
 
 /**
  * The calls of this process that wait for their turn in the group's `KeyWaitQueue`.
  *
- * They are grouped by key, so each change of the state costs one check per key instead of one per call. While plain writes wait, later ones to the same
- * key are held here. If they took places too, and each place took a round trip, the line of a busy key would never drain. `WaitingWrites` keeps
- * the order of the calls.
+ * They are grouped by key, so each change of the state costs one check per key instead of one per call. While plain
+ * writes wait, later ones to the same key are held here. If they took places too, and each place took a round trip, the
+ * line of a busy key would never drain. `WaitingWrites` keeps the order of the calls.
  */
 export class ContendedWrites {
   readonly #options: ContendedWritesOptions;
@@ -179,7 +182,10 @@ export class ContendedWrites {
     }
   }
 
-  /** Sends the held writes once no earlier plain write waits. They do not wait for updates here, because new ones would keep overtaking them. */
+  /**
+   * Sends the held writes once no earlier plain write waits. They do not wait for updates here, because new ones would
+   * keep overtaking them.
+   */
   #sendHeldWrites(queue: KeyQueue, { line, position }: CollectionsState): void {
     const { collection, key, waiters } = queue;
     if (waiters.at(-1)?.isHeld !== true) {

@@ -15,14 +15,17 @@ import { TurnYield } from "./turn-yield.ts";
 const AGAIN_AFTER_MS = 2_000;
 
 /**
- * After a period without a leader, all leases look expired. Live processes renew within this time, so no lease expires before then. Must not exceed
- * `AGAIN_AFTER_MS`.
+ * After a period without a leader, all leases look expired. Live processes renew within this time, so no lease expires
+ * before then. Must not exceed `AGAIN_AFTER_MS`.
  */
 const HEAR_CLIENTS_MS = 2_000;
 /** A timer this late means that this process was paused, and received no renewals meanwhile. */
 const STALL_MS = 1_000;
 
-/** A round removes `EXPIRED_KEYS_MAX` keys for each `ms` that the previous one took, because a busy leader would otherwise fall ever further behind. */
+/**
+ * A round removes `EXPIRED_KEYS_MAX` keys for each `ms` that the previous one took, because a busy leader would
+ * otherwise fall ever further behind.
+ */
 const ROUND = { ms: 50, factorMax: 16 } as const;
 
 /** Timers cannot wait for months. */
@@ -38,7 +41,9 @@ export interface ExpirySweeperOptions {
   readonly send: (operations: readonly Operation[]) => Promise<void>;
 }
 
-/** Removes expired entries while this member leads. That takes a command, because members must agree on what is gone. */
+/**
+ * Removes expired entries while this member leads. That takes a command, because members must agree on what is gone.
+ */
 export class ExpirySweeper {
   readonly #options: ExpirySweeperOptions;
   #timer: Timer | undefined;
@@ -49,7 +54,10 @@ export class ExpirySweeper {
   #keysMax = EXPIRED_KEYS_MAX;
   /** Since when this member has been leading and receiving renewals, by the schedule's clock. */
   #hearsSinceMs: number | undefined;
-  /** By collection, the removals that wait for a queued call. The schedule offers them again if this member loses its leadership meanwhile. */
+  /**
+   * By collection, the removals that wait for a queued call. The schedule offers them again if this member loses its
+   * leadership meanwhile.
+   */
   readonly #held = new Map<string, { readonly turn: TurnYield; readonly operations: Operation[] }>();
   #heldTimer: Timer | undefined;
 

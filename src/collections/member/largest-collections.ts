@@ -7,7 +7,11 @@ const SAMPLE_ITEMS = 100;
 const REUSE_MS = 1_000;
 const latest = new WeakMap<CollectionsState, { readonly atMs: number; readonly text: string }>();
 
-/** Names the collections that use the most memory, as a clause to append to a `group-full` message. @param nowMs - on the monotonic clock */
+/**
+ * Names the collections that use the most memory, as a clause to append to a `group-full` message.
+ *
+ * @param nowMs - on the monotonic clock
+ */
 export function describeLargest(state: CollectionsState | undefined, nowMs: number): string {
   if (state === undefined) return "";
   const known = latest.get(state);
@@ -23,7 +27,10 @@ export function describeLargest(state: CollectionsState | undefined, nowMs: numb
   return text;
 }
 
-/** Names the queues that make lists keep the most items. The group's rejection cannot, because all releases must store the same result. */
+/**
+ * Names the queues that make lists keep the most items. The group's rejection cannot, because all releases must store
+ * the same result.
+ */
 function describeLags(state: CollectionsState): string {
   return [...state.all]
     .filter((collection) => collection instanceof ListCollection)
@@ -35,7 +42,10 @@ function describeLags(state: CollectionsState): string {
     .join("");
 }
 
-/** Extrapolates from the first items, because only queues count their bytes, and visiting every item would block the member. */
+/**
+ * Extrapolates from the first items, because only queues count their bytes, and visiting every item would block the
+ * member.
+ */
 function estimateBytes(collection: Collection, version: number): number {
   if (collection instanceof QueueCollection) return collection.bytes;
   let [count, bytes] = [0, 0];

@@ -14,8 +14,8 @@ export interface LateCall {
 /**
  * The answers to calls that ended with `outcome-unknown`, for `outcomeOf`.
  *
- * Such a call stays unsettled, so the group keeps its answer until it is copied from the replica to here. A taken item then stays until the application
- * asks for it. Of other answers only the latest are kept.
+ * Such a call stays unsettled, so the group keeps its answer until it is copied from the replica to here. A taken item
+ * then stays until the application asks for it. Of other answers only the latest are kept.
  */
 export class LateAnswers {
   readonly #settle: (call: number) => void;
@@ -41,7 +41,9 @@ export class LateAnswers {
     return this.#pending.get(receipt) ?? this.#taken.get(receipt) ?? this.#latest.get(receipt);
   }
 
-  /** Copies the outcomes that are final. A client's commands are applied in order, so those before its latest one are. */
+  /**
+   * Copies the outcomes that are final. A client's commands are applied in order, so those before its latest one are.
+   */
   collect(state: CollectionsState | undefined, client: number): void {
     const answers = state?.clients.get(client)?.answers;
     if (answers === undefined) return;
@@ -65,7 +67,11 @@ export class LateAnswers {
     this.#rememberAnswer(receipt, late);
   }
 
-  /** Applies backpressure to calls that take items. @throws `overloaded` */
+  /**
+   * Applies backpressure to calls that take items.
+   *
+   * @throws `overloaded`
+   */
   assertRoom(): void {
     if (this.#taken.size < LIMITS.unclaimedItemsMax && this.#takenBytes < LIMITS.unclaimedBytesMax) return;
     const text = `${this.#taken.size} calls took items and ended with \`outcome-unknown\`: pass their receipts to \`outcomeOf\` before you take more`;

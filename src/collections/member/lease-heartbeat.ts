@@ -19,11 +19,17 @@ export function readClocks({ clock }: LeaseEnv): ClockReading {
 const RENEWALS_PER_LEASE = 3;
 /** A renewal that failed is tried again after this time. */
 const AGAIN_AFTER_MS = 1_000;
-/** This process considers a lease lost after this share of its duration, because its clock may be slower than the leader's. */
+/**
+ * This process considers a lease lost after this share of its duration, because its clock may be slower than the
+ * leader's.
+ */
 const SAFE_PART = 0.9;
 /** `refresh` renews a lease of which this share has passed. */
 const FRESH_PART = 0.1;
-/** The voters are asked about a renewal each time that this share of the lease passes before this member's replica has applied it. */
+/**
+ * The voters are asked about a renewal each time that this share of the lease passes before this member's replica has
+ * applied it.
+ */
 const ASK_PART = 0.1;
 
 /** A lock or a job that the application holds. */
@@ -54,11 +60,12 @@ export interface LeaseHeartbeatOptions {
 /**
  * Renews this process's leases. Any of its commands renews all of them.
  *
- * The group measures a lease from when it applied the last command. This process cannot know that time, so it measures from when it sent the command, which
- * is earlier.
+ * The group measures a lease from when it applied the last command. This process cannot know that time, so it measures
+ * from when it sent the command, which is earlier.
  *
- * A command that this member's replica has applied counts for all leases, because the replica also shows which have ended. While the replica is behind,
- * a voter can confirm a renewal instead. That counts only for the held leases that the voter names, and never for a new one.
+ * A command that this member's replica has applied counts for all leases, because the replica also shows which have
+ * ended. While the replica is behind, a voter can confirm a renewal instead. That counts only for the held leases that
+ * the voter names, and never for a new one.
  */
 export class LeaseHeartbeat {
   /** The durations of the leases that need renewing. */
@@ -93,7 +100,11 @@ export class LeaseHeartbeat {
     this.#held.remove(leaseMs);
   }
 
-  /** Whether the group may already have expired a lease of this duration. @param extendedFrom - that of a lease which is already held */
+  /**
+   * Whether the group may already have expired a lease of this duration.
+   *
+   * @param extendedFrom - that of a lease which is already held
+   */
   isOver(leaseMs: number, extendedFrom?: ClockReading): boolean {
     return this.leftMs(leaseMs, extendedFrom) === 0;
   }

@@ -11,7 +11,10 @@ const PEER = hash("ada") as PeerId;
 const REQUEST = { collection: "locks", key: "k", leaseMs: 5_000, permits: 1 };
 const CLAIM: Acquire = { ...REQUEST, code: 30, kind: KIND.locks, number: 1, peer: PEER, mayWait: true };
 
-/** The leases of client 1, in a group whose state the test changes. `beforeAnswer` runs once, between a command and its answer. */
+/**
+ * The leases of client 1, in a group whose state the test changes. `beforeAnswer` runs once, between a command and its
+ * answer.
+ */
 function open(t: TestContext) {
   const group = { replicas: new Replicas(), beforeAnswer: undefined as (() => void) | undefined };
   const state = () => group.replicas.state;

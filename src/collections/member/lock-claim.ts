@@ -31,7 +31,9 @@ export class Claim implements ExtendableLease {
   fencingToken = 0;
   /** The group has answered the request. A state without the claim has dropped it since. */
   isKnown = false;
-  /** The number of the process's last claim when the application got this lease. Only later claims can be nested in it. */
+  /**
+   * The number of the process's last claim when the application got this lease. Only later claims can be nested in it.
+   */
   heldAfter = Number.POSITIVE_INFINITY;
   /** The number of the process's last write when the application got this lease. Its release follows the later ones. */
   writtenBefore: number | undefined;
@@ -110,7 +112,11 @@ export class Claim implements ExtendableLease {
     return releaseLock(collection, key, this.number);
   }
 
-  /** The error for a lost lease. @param cause - what the application's work threw */
+  /**
+   * The error for a lost lease.
+   *
+   * @param cause - what the application's work threw
+   */
   lossOf(cause?: unknown): MosaikError {
     const { collection, leaseMs } = this.request;
     const text = `a lease in \`${collection}\` was lost: the group has restarted, or this process could not confirm a renewal in time (\`leaseMs\` is ${leaseMs})`;
@@ -159,7 +165,11 @@ export class HeldLease extends LeaseProof implements Lease {
     return this.release();
   }
 
-  /** Throws if the lease was lost before the application released it. @param cause - what the application's work threw */
+  /**
+   * Throws if the lease was lost before the application released it.
+   *
+   * @param cause - what the application's work threw
+   */
   checkKept(cause?: unknown): void {
     if (this.#wasHeld ?? this.isHeld) return;
     const { aborted, reason } = this.signal;

@@ -13,7 +13,9 @@ import {
 import { backlogBytesMax } from "../state/queue/index.ts";
 import { describeLargest } from "./largest-collections.ts";
 
-/** A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote. */
+/**
+ * A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote.
+ */
 const FORGET_AFTER_MS = 60_000;
 /** A command that failed is tried again after this time. */
 const AGAIN_AFTER_MS = 2_000;
@@ -35,17 +37,19 @@ export interface MemoryLimitsOptions {
 /**
  * Keeps the memory of a group's collections within what its voters allow.
  *
- * Each voter reports its `maxBytes`. The smallest applies, and the group rejects writes that would exceed it. A non-voter's limit does not count: that
- * member stops if its limit is lower than the voters' and the collections outgrow it.
+ * Each voter reports its `maxBytes`. The smallest applies, and the group rejects writes that would exceed it. A
+ * non-voter's limit does not count: that member stops if its limit is lower than the voters' and the collections
+ * outgrow it.
  *
- * A member that restarts with `maxBytes` below the group's current size also stops. It loads no data, and the other members continue.
+ * A member that restarts with `maxBytes` below the group's current size also stops. It loads no data, and the other
+ * members continue.
  *
- * Overwritten and deleted entries stay in memory while a snapshot that includes them is being written, so collections may take twice `maxBytes`.
- * Without a `dataDir`, they stay on the heap until the next snapshot, and may take three times that while one is being taken. Collections take one
- * early when they have shrunk by half, and by at least 8 MiB.
+ * Overwritten and deleted entries stay in memory while a snapshot that includes them is being written, so collections
+ * may take twice `maxBytes`. Without a `dataDir`, they stay on the heap until the next snapshot, and may take three
+ * times that while one is being taken. Collections take one early when they have shrunk by half, and by at least 8 MiB.
  *
- * The count adds 170 bytes per entry, 60 per list item, 160 per priority queue item, 860 per held lock, and 260 to 760 per collection. A large map of
- * small entries without TTLs may take only half of what is counted.
+ * The count adds 170 bytes per entry, 60 per list item, 160 per priority queue item, 860 per held lock, and 260 to 760
+ * per collection. A large map of small entries without TTLs may take only half of what is counted.
  */
 export class MemoryLimits {
   readonly #options: MemoryLimitsOptions;

@@ -1,4 +1,5 @@
-// JavaScript that was written for a Redis client passes `{ NX: true }` or `{ EX: 60 }`. Ignoring those would overwrite a claim, or keep a value forever.
+// JavaScript that was written for a Redis client passes `{ NX: true }` or `{ EX: 60 }`. Ignoring those would overwrite
+// a claim, or keep a value forever.
 import { logIgnoredOption } from "../../env/index.ts";
 import { type Lifetime, lifetimeOf, type WriteOptions } from "../options.ts";
 import type { Access } from "./access-types.ts";
@@ -47,7 +48,10 @@ function translateNamed(names: readonly string[], name: unknown, value: unknown)
   return names.includes(name as string) ? COMMAND_OPTIONS.get(name)?.[1](value) : undefined;
 }
 
-/** By the name that a Redis client or a cache uses. `ttl` is in seconds in some of them and in milliseconds in others, so it is never usable. */
+/**
+ * By the name that a Redis client or a cache uses. `ttl` is in seconds in some of them and in milliseconds in others,
+ * so it is never usable.
+ */
 const RULES = new Map<unknown, Rule>([
   ...COMMAND_OPTIONS,
   ...Array.from(COMMAND_OPTIONS, ([name, rule]) => [(name as string).toLowerCase(), rule] as const),
@@ -69,7 +73,8 @@ export function hasRedisOptions(options: unknown): boolean {
 }
 
 /**
- * Replaces the options of Redis's `SET` with ours. Those that are unusable or contradict an earlier one stay, so that `checkMethodOptions` reports them.
+ * Replaces the options of Redis's `SET` with ours. Those that are unusable or contradict an earlier one stay, so that
+ * `checkMethodOptions` reports them.
  *
  * @returns the options, and whether they had `XX`
  */
@@ -100,7 +105,10 @@ function decides(options: WriteOptions & Lifetime & Pick<Meaning, "mustExist">, 
   return (options.ttlMs ?? options.leaseMs ?? options.expiresAt) !== undefined;
 }
 
-/** Raises a problem if the caller meant one of the method's options, because the write then lacks its condition or its expiry. */
+/**
+ * Raises a problem if the caller meant one of the method's options, because the write then lacks its condition or its
+ * expiry.
+ */
 export function reportIfRedisOption(access: Access, method: string, takes: readonly string[], name: string): void {
   const [own] = RULES.get(name) ?? [];
   if (own === undefined || !takes.includes(own)) return;

@@ -5,7 +5,10 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import { type CollectionsState, LockCollection } from "../state/index.ts";
 import { queueIn } from "../state/queue/index.ts";
 
-/** A longer question would delay the next renewal. It holds thousands of leases, and the rest wait for the next question. */
+/**
+ * A longer question would delay the next renewal. It holds thousands of leases, and the rest wait for the next
+ * question.
+ */
 const QUESTION_BYTES_MAX = 256 * 1_024;
 
 /** Identifies one grant of a lock, or one attempt at a job. */
@@ -39,10 +42,12 @@ export interface RenewalChecksOptions {
 }
 
 /**
- * Asks the voters to confirm this process's renewals while its replica is behind, and answers such questions from other members.
+ * Asks the voters to confirm this process's renewals while its replica is behind, and answers such questions from other
+ * members.
  *
- * A question is `client, call`, a list of `collection, key, token, number`, and an empty name that ends the list. An answer is `client, call, count`,
- * and the `token, number` of each lease that is still held. Both may gain fields at the end.
+ * A question is `client, call`, a list of `collection, key, token, number`, and an empty name that ends the list. An
+ * answer is `client, call, count`, and the `token, number` of each lease that is still held. Both may gain fields at
+ * the end.
  */
 export class RenewalChecks {
   readonly #options: RenewalChecksOptions;
@@ -53,7 +58,11 @@ export class RenewalChecks {
     this.#options = options;
   }
 
-  /** Asks repeatedly, because a voter that has not applied the renewal yet does not answer. @returns a function that stops asking */
+  /**
+   * Asks repeatedly, because a voter that has not applied the renewal yet does not answer.
+   *
+   * @returns a function that stops asking
+   */
   start(renewal: PendingRenewal, intervalMs: number): () => void {
     const { env } = this.#options;
     const askAgain = (): void => {
@@ -68,7 +77,10 @@ export class RenewalChecks {
     };
   }
 
-  /** @returns undefined unless this replica has applied the renewal @throws DecodeError */
+  /**
+   * @returns undefined unless this replica has applied the renewal
+   * @throws DecodeError
+   */
   answer(question: Uint8Array): Uint8Array | undefined {
     const reader = new ByteReader(question);
     const [client, call] = [reader.varint(), reader.varint()];

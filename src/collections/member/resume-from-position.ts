@@ -6,7 +6,11 @@ export interface Resumable {
   readonly since: number | undefined;
   /** Ignores all changes until `resume`. */
   pause(): void;
-  /** Continues with the items after `since`. @param reset - set if `since` is of a different history, and this one started at `start` */
+  /**
+   * Continues with the items after `since`.
+   *
+   * @param reset - set if `since` is of a different history, and this one started at `start`
+   */
   resume(now: Collection | undefined, reset?: { readonly since: number; readonly start: number }): void;
 }
 
@@ -14,13 +18,17 @@ export interface Resumable {
 export interface ReadReplica {
   /** `start` is the position at which its history started. */
   readonly view: () => { readonly start: number; readonly position: number; readonly now: Collection | undefined };
-  /** Resolves once the replica has every acknowledged write. @throws `group-offline` */
+  /**
+   * Resolves once the replica has every acknowledged write.
+   *
+   * @throws `group-offline`
+   */
   readonly sync: () => Promise<unknown>;
 }
 
 /**
- * Checks a stored position against the replica. A position ahead of it comes from a faster member or from a history that is gone, and only the leader
- * knows which, so the reader waits for a strong read.
+ * Checks a stored position against the replica. A position ahead of it comes from a faster member or from a history
+ * that is gone, and only the leader knows which, so the reader waits for a strong read.
  */
 export async function resume<T>(
   reader: Resumable,

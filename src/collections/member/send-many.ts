@@ -10,10 +10,17 @@ const OPERATIONS_MAX = 4_096;
 export const BATCH_BYTES_MAX = 262_144;
 /** How long an item of a slow source waits for more items. */
 const FLUSH_MS = 20;
-/** The proposer, the link and the connection each send at the end of a turn. Encoding the next batch before that would delay the command. */
+/**
+ * The proposer, the link and the connection each send at the end of a turn. Encoding the next batch before that would
+ * delay the command.
+ */
 const TURNS_TO_SEND = 4;
 
-/** Sends one batch, in any number of commands. @param onApplied - called with the number of items that each has written */
+/**
+ * Sends one batch, in any number of commands.
+ *
+ * @param onApplied - called with the number of items that each has written
+ */
 export type SendBatch = (
   operations: readonly Operation[],
   values: readonly unknown[],
@@ -21,11 +28,13 @@ export type SendBatch = (
 ) => Written<WriteAnswer>;
 
 /**
- * Writes many items, or an endless source, in order and in batches. The next batch is sent once the previous one is applied.
+ * Writes many items, or an endless source, in order and in batches. The next batch is sent once the previous one is
+ * applied.
  *
  * @param prepare - runs once the options are checked, and returns the function that encodes an item
  * @param resultOf - gets the answer to the last item, or `true` if there was none
- * @param send - default: one command for each batch. With it, the next batch of a synchronous source is encoded while one is in flight
+ * @param send - default: one command for each batch. With it, the next batch of a synchronous source is encoded while
+ * one is in flight
  */
 export function sendMany<T, R>(
   access: Access,

@@ -21,11 +21,11 @@ const EXPIRED_PRECONDITIONS_MAX = 64;
 const EXPIRED_BYTES_MAX = 256 * 1_024;
 
 /**
- * A transaction's reads and writes before they are sent. It is layered over the applied state, which cannot change meanwhile because a transaction runs
- * synchronously.
+ * A transaction's reads and writes before they are sent. It is layered over the applied state, which cannot change
+ * meanwhile because a transaction runs synchronously.
  *
- * `touch` changes no position, so a lagging replica can take a renewed entry for expired. A transaction that read such an entry has the group check
- * it.
+ * `touch` changes no position, so a lagging replica can take a renewed entry for expired. A transaction that read such
+ * an entry has the group check it.
  */
 export class TransactionDraft extends LayeredStore {
   readonly operations: Operation[] = [];
@@ -42,10 +42,15 @@ export class TransactionDraft extends LayeredStore {
   /** What was read of each collection: some keys, or `all`. */
   readonly #read = new Map<string, Set<Key> | "all">();
   readonly #leases = new Set<Precondition>();
-  /** Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of them too. */
+  /**
+   * Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of
+   * them too.
+   */
   readonly #entangled = new Set<string>();
 
-  /** @param nowMs - the group's time as this member estimates it. In an idle group, that of the last command is long ago */
+  /**
+   * @param nowMs - the group's time as this member estimates it. In an idle group, that of the last command is long ago
+   */
   constructor(state: CollectionsState, types: OperationTypes, nowMs: number, wallMs = 0) {
     super(state, 0);
     this.#wallMs = wallMs;
@@ -58,7 +63,11 @@ export class TransactionDraft extends LayeredStore {
     return this.#wallMs;
   }
 
-  /** Notes a read. @param key - undefined: several keys, the size or the order */
+  /**
+   * Notes a read.
+   *
+   * @param key - undefined: several keys, the size or the order
+   */
   record(collection: string, key: Key | undefined): void {
     const known = this.#read.get(collection);
     if (known === "all") return;
@@ -87,11 +96,13 @@ export class TransactionDraft extends LayeredStore {
   }
 
   /**
-   * Preconditions for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
-   * position, so the group removes what has really expired, and checks that they are gone.
+   * Preconditions for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have
+   * renewed one without changing its position, so the group removes what has really expired, and checks that they are
+   * gone.
    *
-   * From version 3, that is no conflict for a collection that was read whole, or a transaction could never commit while entries keep expiring. Otherwise
-   * `mustRepeat` is set: two preconditions contradict each other, and the transaction runs again.
+   * From version 3, that is no conflict for a collection that was read whole, or a transaction could never commit while
+   * entries keep expiring. Otherwise `mustRepeat` is set: two preconditions contradict each other, and the transaction
+   * runs again.
    */
   get expiredPreconditions(): { readonly preconditions: readonly Precondition[]; readonly mustRepeat: boolean } {
     const preconditions: Precondition[] = [];
@@ -121,7 +132,11 @@ export class TransactionDraft extends LayeredStore {
     }
   }
 
-  /** Applies an operation locally, and records it for the group. @throws `definition-conflict` */
+  /**
+   * Applies an operation locally, and records it for the group.
+   *
+   * @throws `definition-conflict`
+   */
   write(operation: Operation): void {
     assertKind(this.find(operation.collection), operation.kind);
     const { collection } = operation;
@@ -138,7 +153,10 @@ export class TransactionDraft extends LayeredStore {
     this.operations.push(operation);
   }
 
-  /** The draft has no client whose commands could renew a lease, so a lease reads like a TTL until the transaction commits. */
+  /**
+   * The draft has no client whose commands could renew a lease, so a lease reads like a TTL until the transaction
+   * commits.
+   */
   override lifetimeOf(...[change, former]: Parameters<Store["lifetimeOf"]>): ReturnType<Store["lifetimeOf"]> {
     const isLease = typeof change === "object" && "leaseMs" in change;
     return super.lifetimeOf(isLease ? { ttlMs: change.leaseMs } : change, former);

@@ -66,14 +66,17 @@ interface Call extends OrderedCall {
 }
 
 /**
- * Decides when a write may be sent: once the window has room, and once it cannot change places with another write of this process to the same key.
+ * Decides when a write may be sent: once the window has room, and once it cannot change places with another write of
+ * this process to the same key.
  *
- * Commands apply in the order in which they are sent, so calls are pipelined until one has to be retried. The group's line then stops the later
- * writes to its keys that are already in flight, and this class stops the rest:
- * - A call waits for the earlier overlapping calls that are unsent or were rejected, and for those that are certain to make it conflict.
+ * Commands apply in the order in which they are sent, so calls are pipelined until one has to be retried. The group's
+ * line then stops the later writes to its keys that are already in flight, and this class stops the rest:
+ * - A call waits for the earlier overlapping calls that are unsent or were rejected, and for those that are certain to
+ *   make it conflict.
  * - A retry waits for the later overlapping calls that are in flight, and fails if one of them was applied.
  *
- * A plain write that is sent immediately costs nothing here. It is tracked only once some call has to be retried: see `adopt`.
+ * A plain write that is sent immediately costs nothing here. It is tracked only once some call has to be retried: see
+ * `adopt`.
  */
 export class WaitingWrites {
   readonly #options: WriteQueueOptions;
@@ -133,7 +136,10 @@ export class WaitingWrites {
     this.#markSent(this.#track(number, request, keysOf(request)));
   }
 
-  /** Whether the call takes a place in the line at its first conflict, so that the later writes in flight queue behind it. */
+  /**
+   * Whether the call takes a place in the line at its first conflict, so that the later writes in flight queue behind
+   * it.
+   */
   queuesAtOnce(number: number): boolean {
     return this.#calls.get(number)?.keys.isRewrite === true;
   }
@@ -229,9 +235,11 @@ export class WaitingWrites {
   }
 
   /**
-   * Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if it may follow them now.
+   * Resolves when a release may follow the calls that were made after call `heldAfter`. Undefined if it may follow them
+   * now.
    *
-   * @param isContended - calls have recently waited in the group's line, so even a plain write in flight may have to be sent again
+   * @param isContended - calls have recently waited in the group's line, so even a plain write in flight may have to be
+   * sent again
    */
   beforeRelease(heldAfter: number, isContended: boolean): Promise<unknown> | undefined {
     const calls = [...this.#calls.values()].filter(({ number }) => number > heldAfter);
@@ -346,7 +354,10 @@ export class WaitingWrites {
   }
 }
 
-/** Any other transaction has no place in the line after its first conflict, so it is overtaken in ordinary use, and must still succeed. */
+/**
+ * Any other transaction has no place in the line after its first conflict, so it is overtaken in ordinary use, and must
+ * still succeed.
+ */
 function markOvertaken(call: Call): void {
   call.isOvertaken ||= !call.canConflict || call.keys.isRewrite;
 }

@@ -12,16 +12,25 @@ export interface ChangeBuffer<T> extends EventBuffer<T> {
    */
   add(change: ItemChange, now: Collection | undefined, nowAt: number): void;
   /**
-   * Called when a later state, such as a snapshot, replaces the current one. The next events must lead from the old state to the new one.
+   * Called when a later state, such as a snapshot, replaces the current one. The next events must lead from the old
+   * state to the new one.
    *
    * @param before - undefined: the collection was empty, as `after`
    */
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void;
   /** A reader that resumed from the position of the last event would get some items again. */
   readonly isPartial?: boolean;
-  /** Queues the next initial entry, if the buffer has left that to its reader. @returns false if none is left */
+  /**
+   * Queues the next initial entry, if the buffer has left that to its reader.
+   *
+   * @returns false if none is left
+   */
   addInitial?(): boolean;
-  /** Called before `replace` if the next state is of a different history. @param start - the position at which that one started */
+  /**
+   * Called before `replace` if the next state is of a different history.
+   *
+   * @param start - the position at which that one started
+   */
   onNewHistory?(start: number): void;
 }
 
@@ -31,8 +40,8 @@ type AnyWatches = Map<BufferedSubscription<unknown>, ChangeBuffer<unknown>>;
 /**
  * The application's subscriptions to the collections of one group.
  *
- * A list is its own history, so late watchers read from the list itself. All but the last item of one command carry the preceding position, so a
- * watcher that resumes misses nothing.
+ * A list is its own history, so late watchers read from the list itself. All but the last item of one command carry the
+ * preceding position, so a watcher that resumes misses nothing.
  */
 export class Watches {
   readonly #timers: Pick<Env, "after">;

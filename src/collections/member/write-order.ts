@@ -24,7 +24,10 @@ export interface CallKeys {
   readonly footprint: Footprint;
   /** The reads that another write can make it repeat. */
   readonly reads: Footprint;
-  /** What later calls wait for. That leaves out the blind writes of a call that reads, because independent transactions often share one, such as a log. */
+  /**
+   * What later calls wait for. That leaves out the blind writes of a call that reads, because independent transactions
+   * often share one, such as a log.
+   */
   readonly claims: Footprint;
   /**
    * The call reads what it writes and writes what it reads, as `update` does. So its place in the line delays only
@@ -47,7 +50,8 @@ export function keysOf(request: OrderedRequest): CallKeys {
     .map((precondition) =>
       useOf(precondition.collection, precondition.type === "key" ? precondition.key : undefined, false),
     );
-  // An update that fails on a stale replica will probably write its key. A refused increment keeps its order through `orderedAt`.
+  // An update that fails on a stale replica will probably write its key. A refused increment keeps its order through
+  // `orderedAt`.
   if (failure !== undefined && orderedAt === undefined && reads.length === 1)
     writes.push(...reads.map((read) => ({ ...read, isWrite: true })));
   const footprint = [...writes, ...reads];
@@ -57,7 +61,10 @@ export function keysOf(request: OrderedRequest): CallKeys {
   return { footprint, reads, claims: [...rewrites, ...reads], isRewrite };
 }
 
-/** The keys of the first run and of this one. A place in the line does not cover new keys, so a call that changes them is no longer a rewrite. */
+/**
+ * The keys of the first run and of this one. A place in the line does not cover new keys, so a call that changes them
+ * is no longer a rewrite.
+ */
 export function keysOfRerun(call: { keys: CallKeys; request: OrderedRequest }, rerun: OrderedRequest): CallKeys {
   const [first, now] = [keysOf(call.request), keysOf(rerun)];
   return {

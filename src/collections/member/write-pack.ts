@@ -29,8 +29,9 @@ export interface PackEvents {
 }
 
 /**
- * The first attempts of consecutive unconditional writes of one tick, such as `set`, `delete` and `increment`. Each is a command with its own position
- * and result. A write costs only its promise, its operation and its bytes, because everything that a retry needs is built once it fails.
+ * The first attempts of consecutive unconditional writes of one tick, such as `set`, `delete` and `increment`. Each is
+ * a command with its own position and result. A write costs only its promise, its operation and its bytes, because
+ * everything that a retry needs is built once it fails.
  */
 export class WritePack implements PackedCallers {
   readonly beginUs: number;
@@ -117,7 +118,10 @@ export class WritePack implements PackedCallers {
     return { ...this.#command, call, first: call, operations: [this.#operations[at] as Operation] };
   }
 
-  /** Resolves the call in a microtask, like the calls that go through `execute`, so that all resolve in the order in which they were applied. */
+  /**
+   * Resolves the call in a microtask, like the calls that go through `execute`, so that all resolve in the order in
+   * which they were applied.
+   */
   onApplied(at: number, result: Written): void {
     if (this.#results.length === 0 || at !== this.#resultsFrom + this.#results.length) this.#resolveSoon(at);
     this.#results.push(result);

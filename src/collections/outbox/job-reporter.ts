@@ -7,7 +7,10 @@ import { JOB_BACKOFF, type JobRecord } from "../state/queue/index.ts";
 import { textOf } from "../values.ts";
 import { markOf, type ReportProgress, type ReportQueue } from "./report-queue.ts";
 
-/** How a job has ended. `failure.reason` can also be `deleted`. A cancelled or deleted job may still have had its effect. */
+/**
+ * How a job has ended. `failure.reason` can also be `deleted`. A cancelled or deleted job may still have had its
+ * effect.
+ */
 export type EndedJob<Value, Result> = Readonly<
   { id: string; value: Value } & ({ ok: true; result: Result } | { ok: false; failure: JobFailure })
 >;
@@ -43,7 +46,10 @@ const UNAVAILABLE = [
 const REFUSED = ["group-full", "command-unsupported", "not-allowed"] as const;
 const REFUSED_BACKOFF = { firstMs: RETRY_MS, maxMs: 10_000 } as const;
 
-/** Runs reports: it turns the end of a job into a command. A report never fails, because retention could then drop its job. */
+/**
+ * Runs reports: it turns the end of a job into a command. A report never fails, because retention could then drop its
+ * job.
+ */
 export class JobReporter {
   readonly #options: JobReporterOptions;
   readonly #warnings: Warnings;
@@ -73,7 +79,9 @@ export class JobReporter {
     return this.#keepForRetry(report, seen);
   }
 
-  /** Unlike the wait inside `execute`, this one can end as soon as the relay closes, because no command is in flight. */
+  /**
+   * Unlike the wait inside `execute`, this one can end as soon as the relay closes, because no command is in flight.
+   */
   async #untilOnline(report: Report, stop: AbortSignal): Promise<void> {
     const { from, env } = this.#options;
     const isOnline = (): boolean => from.state === "online";
@@ -116,7 +124,10 @@ export class JobReporter {
     return { id, value: job.value, ok: false, failure: job.failure as JobFailure };
   }
 
-  /** Keeps the report for as long as retention would keep its job. They then go together, so no `retry` comes in between. */
+  /**
+   * Keeps the report for as long as retention would keep its job. They then go together, so no `retry` comes in
+   * between.
+   */
   async #keepForRetry(report: Report, mark: string): Promise<void> {
     const { queue, env } = this.#options;
     const { id } = report;

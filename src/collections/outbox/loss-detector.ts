@@ -1,6 +1,7 @@
 /**
- * Reports messages that an outbox has deleted as delivered, but that the queue's group lacks. The group counts what it receives, and the outbox
- * stores that count when it deletes the messages, so the outbox's count is higher only if the group has gone back in time.
+ * Reports messages that an outbox has deleted as delivered, but that the queue's group lacks. The group counts what it
+ * receives, and the outbox stores that count when it deletes the messages, so the outbox's count is higher only if the
+ * group has gone back in time.
  */
 import { ReceivedCounts } from "../outbox-records.ts";
 import type { RelayOptions } from "./relay.ts";
@@ -28,7 +29,11 @@ export class LossDetector {
     await this.check(await source.delivered(signal));
   }
 
-  /** Reports a loss, and then raises the group's count, so that a restart does not report it again. @param delivered - the outbox's count */
+  /**
+   * Reports a loss, and then raises the group's count, so that a restart does not report it again.
+   *
+   * @param delivered - the outbox's count
+   */
   async check(delivered: number): Promise<void> {
     const { source, group, name, signal } = this.#options;
     if (this.received < delivered) await group.sync({ signal });

@@ -7,7 +7,11 @@ const PREFIX = "mosaik:reports:";
 /** Every report repeats the name in its commands. */
 const NAME_BYTES_MAX = 80;
 
-/** Stored reports are found by this name, so it must stay the same in all releases. @param sender - the group of the state machine */
+/**
+ * Stored reports are found by this name, so it must stay the same in all releases.
+ *
+ * @param sender - the group of the state machine
+ */
 export function reportQueueNameOf(sender: string, queue: string): string {
   const name = `${PREFIX}${sender}:${queue}`;
   if (Buffer.byteLength(name) <= NAME_BYTES_MAX && !sender.includes(":")) return name;
@@ -19,7 +23,9 @@ export function isReportQueue(name: string): boolean {
   return name.startsWith(PREFIX);
 }
 
-/** The queues of reports that lists leave out. One without a worker is listed, because the problem `no-worker` names it. */
+/**
+ * The queues of reports that lists leave out. One without a worker is listed, because the problem `no-worker` names it.
+ */
 export function hiddenQueuesOf(state: CollectionsState): ReadonlySet<string> {
   const hidden = new Set<string>();
   for (const [name, queue] of state.queues) if (isReportQueue(name) && !lacksWorker(state, queue)) hidden.add(name);

@@ -1,9 +1,10 @@
 /**
- * With each job, the relay adds a *report* to a second queue, with the same id and `after` that job. The rules of `after` make the report due however
- * the job ends, and keep the job from retention until the report is done.
+ * With each job, the relay adds a *report* to a second queue, with the same id and `after` that job. The rules of
+ * `after` make the report due however the job ends, and keep the job from retention until the report is done.
  *
- * A failed or cancelled job can be retried, so its report is not done when it has been sent. It stays as a delayed job, and its progress records
- * which end it has seen. `JobReporter` runs the reports, and `ReportWatcher` wakes a delayed one when its job changes.
+ * A failed or cancelled job can be retried, so its report is not done when it has been sent. It stays as a delayed job,
+ * and its progress records which end it has seen. `JobReporter` runs the reports, and `ReportWatcher` wakes a delayed
+ * one when its job changes.
  */
 import type { Codec } from "../../wire/index.ts";
 import { type CollectionGroup, internalsOf } from "../collection-group.ts";
@@ -59,12 +60,18 @@ export class ReportQueue {
     return storedJob(this.group, this.reports.name, id);
   }
 
-  /** Adds the report of a job that the transaction has added under a unique id. `ReportWatcher` copies a large value later. */
+  /**
+   * Adds the report of a job that the transaction has added under a unique id. `ReportWatcher` copies a large value
+   * later.
+   */
   add(on: On, id: string, value: Uint8Array): void {
     this.#add(on, id, value.length > COPY_BYTES_MAX ? NO_BYTES : value);
   }
 
-  /** Like `add`, for an id that may be in use. The report of an earlier job must go, because it no longer waits, and has the wrong value. */
+  /**
+   * Like `add`, for an id that may be in use. The report of an earlier job must go, because it no longer waits, and has
+   * the wrong value.
+   */
   replace(on: On, id: string): void {
     on(this.reports).delete(id);
     this.add(on, id, latestValueOf(this.job(id) as JobRecord));

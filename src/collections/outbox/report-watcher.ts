@@ -12,10 +12,12 @@ const IDLE_MS = 30_000;
 const REPORTS_PER_COMMAND_MAX = 100;
 
 /**
- * Looks after the reports of one queue on this node. It runs a worker while reports are due, wakes a delayed report whose job has changed, and reports
- * the problem `on-end-failed`. All of that follows from the replicated state, so any member can do it, and a crash loses nothing.
+ * Looks after the reports of one queue on this node. It runs a worker while reports are due, wakes a delayed report
+ * whose job has changed, and reports the problem `on-end-failed`. All of that follows from the replicated state, so any
+ * member can do it, and a crash loses nothing.
  *
- * For example, an operator retries a failed job while no member runs. The first one that starts finds that the report has seen a different end.
+ * For example, an operator retries a failed job while no member runs. The first one that starts finds that the report
+ * has seen a different end.
  */
 export class ReportWatcher extends QueueTask {
   readonly interest = "queue";
@@ -28,7 +30,9 @@ export class ReportWatcher extends QueueTask {
   #changed: Set<string> | undefined;
   /** The errors of the reports that cannot be sent. */
   readonly #errors = new Map<string, string>();
-  /** The reports that were failing when this process started. It retries them immediately, because it may have the fix. */
+  /**
+   * The reports that were failing when this process started. It retries them immediately, because it may have the fix.
+   */
   #inherited: Set<string> | undefined;
   #worker: Handle | undefined;
   #leaving: Handle | undefined;
@@ -49,7 +53,11 @@ export class ReportWatcher extends QueueTask {
     this.#jobChanges.open();
   }
 
-  /** Waits for the commands in flight, so that a graceful shutdown repeats none. @param signal - ends that wait */
+  /**
+   * Waits for the commands in flight, so that a graceful shutdown repeats none.
+   *
+   * @param signal - ends that wait
+   */
   async close(signal: AbortSignal): Promise<void> {
     this.end();
     await Promise.allSettled([this.#worker?.close({ signal }), this.#leaving?.close({ signal })]);
@@ -116,7 +124,11 @@ export class ReportWatcher extends QueueTask {
     return ids;
   }
 
-  /** Notes whether the report is failing. @returns true if it must be woken */
+  /**
+   * Notes whether the report is failing.
+   *
+   * @returns true if it must be woken
+   */
   #checkReport(id: string): boolean {
     const { queue } = this.#options;
     const report = queue.report(id);
@@ -132,7 +144,10 @@ export class ReportWatcher extends QueueTask {
     for (const id of ids) this.#inherited?.delete(id);
   }
 
-  /** `keepFailedCount` and `keepDoneCount` spare a job that a report waits for, so the failed and cancelled jobs would otherwise pile up. */
+  /**
+   * `keepFailedCount` and `keepDoneCount` spare a job that a report waits for, so the failed and cancelled jobs would
+   * otherwise pile up.
+   */
   #dropBeyondCounts(jobs: QueueCollection | undefined): Promise<unknown> | undefined {
     const { queue, parts } = this.#options;
     const { keepCounts } = jobs?.indexes.workers.first?.enlistment ?? parts;

@@ -37,7 +37,11 @@ export interface OutboxSource {
   ): Promise<{ messages: readonly OutboxMessage[]; position: number; delivered: number }>;
   /** The highest `received` that `remove` has stored. */
   delivered(signal: AbortSignal): Promise<number>;
-  /** Deletes the result of a `read`. @param received - the number of messages that the queue's group has received in total */
+  /**
+   * Deletes the result of a `read`.
+   *
+   * @param received - the number of messages that the queue's group has received in total
+   */
   remove(messages: readonly OutboxMessage[], received: number, signal: AbortSignal): Promise<unknown>;
   /** Names a message in a problem. */
   describe(id: number): string;

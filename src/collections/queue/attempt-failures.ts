@@ -7,7 +7,10 @@ const NO_ROOM_DELAY_MS_MAX = 60_000;
 /** Short, because no handler runs, and a newer worker may be ready at any time. */
 const UNDECODABLE_DELAY_MS_MAX = 3_000;
 
-/** The jobs whose value a worker or gateway cannot decode. During a deploy, a newer process may have added them, and a newer one can run them. */
+/**
+ * The jobs whose value a worker or gateway cannot decode. During a deploy, a newer process may have added them, and a
+ * newer one can run them.
+ */
 export function undecodableJobs(clock: Clock): PostponedJobs {
   return new PostponedJobs(clock, UNDECODABLE_DELAY_MS_MAX, true);
 }

@@ -48,7 +48,11 @@ export class AttemptWrites {
     return sent;
   }
 
-  /** Adds a call whose failure fails the attempt. @param after - what it waits for. By default, the end of all earlier calls */
+  /**
+   * Adds a call whose failure fails the attempt.
+   *
+   * @param after - what it waits for. By default, the end of all earlier calls
+   */
   add<T>(send: () => Promise<T>, after?: Promise<void>): Promise<T> {
     const sent = this.#enqueue(send, after);
     const forget = (): boolean => this.#decisive.delete(sent);
@@ -72,7 +76,11 @@ export class AttemptWrites {
     return report.sent;
   }
 
-  /** Waits for the open calls. @throws the first error of those that were passed to `add` */
+  /**
+   * Waits for the open calls.
+   *
+   * @throws the first error of those that were passed to `add`
+   */
   async confirm(): Promise<void> {
     await Promise.all(this.#decisive);
     await this.settle();

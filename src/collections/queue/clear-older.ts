@@ -18,8 +18,8 @@ const BATCH_JOBS = 128;
 const NO_JOB = "";
 
 /**
- * Deletes the jobs that have reached an age. No index is sorted by age, so this node selects them, and deletes them in transactions that spare a job which
- * was retried or replaced meanwhile.
+ * Deletes the jobs that have reached an age. No index is sorted by age, so this node selects them, and deletes them in
+ * transactions that spare a job which was retried or replaced meanwhile.
  *
  * @returns their number
  */

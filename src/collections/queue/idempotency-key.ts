@@ -9,8 +9,9 @@ const TICK_MS_MAX = 20;
 export const MESSAGE_KEY: unique symbol = Symbol.for("mosaik.messageKey");
 
 /**
- * Hashes the fields that no attempt or `retry` changes. Other systems store the result, so it must stay the same in all releases. A job that was added
- * before version 3 has no serial, so only its time and value distinguish it from other jobs with its id.
+ * Hashes the fields that no attempt or `retry` changes. Other systems store the result, so it must stay the same in all
+ * releases. A job that was added before version 3 has no serial, so only its time and value distinguish it from other
+ * jobs with its id.
  */
 export function idempotencyKeyOf(
   group: string,
@@ -21,8 +22,8 @@ export function idempotencyKeyOf(
 }
 
 /**
- * Stores a key that depends only on the message's row, because a restored message becomes a job at a different position and time. It must also stay the
- * same in all releases. Needs version 5.
+ * Stores a key that depends only on the message's row, because a restored message becomes a job at a different position
+ * and time. It must also stay the same in all releases. Needs version 5.
  */
 export function withMessageKey(group: string, queue: string, messageKey: string, { job, replaces }: NewJob): NewJob {
   const extras = { ...(job.extras ?? NO_EXTRAS), idempotencyKey: hash([group, queue, messageKey]) };
@@ -38,7 +39,8 @@ function hash(fields: readonly unknown[], value = ""): string {
 }
 
 /**
- * True while the next job with this id could get the same time, and so the same key. The job must not start until the millisecond is over.
+ * True while the next job with this id could get the same time, and so the same key. The job must not start until the
+ * millisecond is over.
  *
  * @param takenMs - when it was taken, on the monotonic clock
  */

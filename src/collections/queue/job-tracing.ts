@@ -2,7 +2,11 @@ import { LIMITS } from "../../env/index.ts";
 import { addTracer, type TraceContext, validTraceContext } from "../../tracing/index.ts";
 import { type JobRecord, type NewJob, NO_EXTRAS } from "../state/queue/index.ts";
 
-/** Publishes a call that adds jobs. @returns a function that attaches the subscribers' trace context to each of its jobs */
+/**
+ * Publishes a call that adds jobs.
+ *
+ * @returns a function that attaches the subscribers' trace context to each of its jobs
+ */
 export function traceAdd(queue: string): (added: NewJob) => NewJob {
   if (!addTracer.isActive) return unchanged;
   const message = { queue, traceContext: {} };

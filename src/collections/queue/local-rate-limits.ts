@@ -33,8 +33,9 @@ export class LocalRateLimits {
   }
 
   /**
-   * Whether the group no longer counts this job's start, and may have given its share of the rate to another worker. The job must then be taken again.
-   * That never happens twice in a row, or a worker that is always late would start nothing.
+   * Whether the group no longer counts this job's start, and may have given its share of the rate to another worker.
+   * The job must then be taken again. That never happens twice in a row, or a worker that is always late would start
+   * nothing.
    *
    * @param ageMs - the time since the job was taken
    */

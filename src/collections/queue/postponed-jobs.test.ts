@@ -7,7 +7,11 @@ import { PostponedJobs } from "./postponed-jobs.ts";
 const jobOf = (id: string, state = "waiting") =>
   ({ id, addedAtMs: 1, state, hasEnded: state !== "waiting" }) as JobRecord;
 
-/** Postpones two jobs, of which the first ends after five minutes. @returns whether the second is still postponed after 11 and 16 minutes */
+/**
+ * Postpones two jobs, of which the first ends after five minutes.
+ *
+ * @returns whether the second is still postponed after 11 and 16 minutes
+ */
 function afterFirstEnds(state: string, isLocal: boolean): boolean[] {
   let nowMs = 0;
   const postponed = new PostponedJobs({ monotonicMs: () => nowMs } as Clock, 3_000, isLocal);

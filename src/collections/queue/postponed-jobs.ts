@@ -8,7 +8,10 @@ const GRACE_MS = 600_000;
 interface Postponed {
   readonly id: string;
   readonly addedAtMs: number;
-  /** The time from each postponement to its next start here. Other time does not count, because the obstacle may have been gone then. */
+  /**
+   * The time from each postponement to its next start here. Other time does not count, because the obstacle may have
+   * been gone then.
+   */
   waitedMs: number;
   /** Set while it waits. */
   sinceMs: number | undefined;
@@ -36,7 +39,8 @@ export class PostponedJobs {
 
   /**
    * @param delayMsMax - a job waits half as long as it has waited so far, up to this bound
-   * @param isLocal - other workers may not have the obstacle, so the ten minutes start over whenever they complete one of these jobs
+   * @param isLocal - other workers may not have the obstacle, so the ten minutes start over whenever they complete one
+   * of these jobs
    */
   constructor(clock: Clock, delayMsMax: number, isLocal = false) {
     this.#clock = clock;
@@ -59,7 +63,9 @@ export class PostponedJobs {
     postponed.sinceMs = undefined;
   }
 
-  /** How long to postpone a job that has hit the obstacle. Undefined if the grace period is over, so the attempt fails. */
+  /**
+   * How long to postpone a job that has hit the obstacle. Undefined if the grace period is over, so the attempt fails.
+   */
   nextDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEndedJobs(queue);
     const waitedMs = this.#recordPostponedJob(job);

@@ -6,7 +6,10 @@ import type { StoppedSchedule } from "./task-host.ts";
 export const QUEUE_PROBLEMS = ["failed-jobs", "queue-full", "schedule-stopped"] as const;
 export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
 
-/** A problem starts at the share `from`, and lasts down to `until`. `addMany` and followers already wait at 7/8 of a queue's limit. */
+/**
+ * A problem starts at the share `from`, and lasts down to `until`. `addMany` and followers already wait at 7/8 of a
+ * queue's limit.
+ */
 const FULL = { from: 0.8, until: 0.7 } as const;
 /** The share that failed jobs have taken of the memory that `add` would have without them. */
 const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
@@ -65,7 +68,12 @@ export class QueueProblems {
     for (const code of QUEUE_PROBLEMS) this.#replace(code, NONE);
   }
 
-  /** Ends the problems that are over. @param messages - by queue @returns those to report */
+  /**
+   * Ends the problems that are over.
+   *
+   * @param messages - by queue
+   * @returns those to report
+   */
   #replace(code: QueueProblem, messages: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const { problems } = this.#options;
     const open = messages.size <= REPORTED_MAX ? messages : new Map([...messages].slice(0, REPORTED_MAX));

@@ -155,7 +155,10 @@ export class QueueRunCalls extends QueueTask {
     });
   }
 
-  /** Finds out whether an `add` with an unknown outcome was applied. Once a later no-op command has returned, the state shows it. */
+  /**
+   * Finds out whether an `add` with an unknown outcome was applied. Once a later no-op command has returned, the state
+   * shows it.
+   */
   async #resolveUnknownAdd(call: WaitingCall, unknown: MosaikError): Promise<void> {
     try {
       await this.send([endWait(this.queue, call.id, "")], Number.POSITIVE_INFINITY);

@@ -6,7 +6,8 @@ const MISMATCH =
   "a job does not match this worker's `schema`, and runs unchanged: check that the programs which add jobs define the queue in the same way. Ignore this if the schema transforms its input";
 
 /**
- * Warns about the first job that a worker's own schema rejects, which usually means that another program has changed the definition.
+ * Warns about the first job that a worker's own schema rejects, which usually means that another program has changed
+ * the definition.
  *
  * It cannot reject the job. A job holds the schema's output, which need not be valid input.
  */

@@ -2,7 +2,9 @@ import { type Env, LIMITS, LinkedList, type Timer, whenAborted } from "../../env
 
 /** Half of what a node may have in flight, so that a busy worker leaves room for the application's other writes. */
 const IN_FLIGHT_MAX = LIMITS.windowEntriesMax / 2;
-/** How often a waiting call retries, because the worker is not notified when the application's other writes complete. */
+/**
+ * How often a waiting call retries, because the worker is not notified when the application's other writes complete.
+ */
 const RETRY_MS = 20;
 
 /** What `trySend` returns if the node was too overloaded to send the write. */
@@ -28,7 +30,11 @@ export class SendBacklog {
     this.#env = env;
   }
 
-  /** Calls `trySend` until it has found room. @throws what it throws; the reason of `signal` */
+  /**
+   * Calls `trySend` until it has found room.
+   *
+   * @throws what it throws; the reason of `signal`
+   */
   async send<T>(trySend: () => Promise<T | typeof NOT_SENT>, signal: AbortSignal): Promise<T> {
     if (this.#waiting.size > 0 || this.#inFlight >= IN_FLIGHT_MAX) await this.#admitted(signal);
     else this.#inFlight++;

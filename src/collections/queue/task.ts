@@ -145,7 +145,11 @@ export abstract class QueueTask implements HostedTask {
     this.#timer = { timer, atMs };
   }
 
-  /** True while the command that is due has to wait for a queued transaction. @param collections - those that the command changes */
+  /**
+   * True while the command that is due has to wait for a queued transaction.
+   *
+   * @param collections - those that the command changes
+   */
   protected mustYield({ line }: CollectionsState, collections: readonly string[] = [this.queue]): boolean {
     const waitMs = this.#turn.waitMs(line, collections, this.nowMs);
     if (waitMs === 0) return false;
@@ -154,7 +158,11 @@ export abstract class QueueTask implements HostedTask {
     return true;
   }
 
-  /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
+  /**
+   * True once this task has waited long enough for another node.
+   *
+   * @param stamp - changes when that node acts. Undefined if there is nothing to do
+   */
   protected hasWaitedFor(stamp: unknown, graceMs = GRACE_MS): boolean {
     if (stamp === undefined) this.#grace = undefined;
     else if (this.#grace?.stamp !== stamp) this.#grace = { stamp, endsMs: this.nowMs + graceMs };

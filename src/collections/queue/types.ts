@@ -8,10 +8,12 @@ import type { ReplicatedList } from "../views/list.ts";
 import type { Synced, SyncedOption } from "../views/synced.ts";
 
 /**
- * `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time.
+ * `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group
+ * time.
  *
- * The group counts a job toward a rate when a worker takes it. A worker that was blocked and starts its jobs late still keeps to the rate itself, and
- * hands back the jobs that have waited for more than `perMs`. After a shorter delay, its starts can share a period with those of other workers.
+ * The group counts a job toward a rate when a worker takes it. A worker that was blocked and starts its jobs late still
+ * keeps to the rate itself, and hands back the jobs that have waited for more than `perMs`. After a shorter delay, its
+ * starts can share a period with those of other workers.
  */
 export type Limit = {
   readonly running?: number | undefined;
@@ -19,8 +21,8 @@ export type Limit = {
 };
 
 /**
- * The settings of a queue. To change them, deploy new values, because each process sends its own with its commands. A new `keepDoneMs` or
- * `keepFailedMs` does not affect jobs that have already ended.
+ * The settings of a queue. To change them, deploy new values, because each process sends its own with its commands. A
+ * new `keepDoneMs` or `keepFailedMs` does not affect jobs that have already ended.
  */
 export type QueueOptions = {
   /** Limits how many jobs run concurrently, or how often they start, across all workers. Default: none. */
@@ -28,25 +30,36 @@ export type QueueOptions = {
   /** Like `limit`, but counted separately for the jobs of each `key`. `running` defaults to 1. */
   readonly limitPerKey?: Limit | undefined;
   /**
-   * The queue's memory limit, beyond which `add` fails with `group-full`. With or without this option, `add` also fails once the group has used three
-   * quarters of its own `maxBytes`.
+   * The queue's memory limit, beyond which `add` fails with `group-full`. With or without this option, `add` also fails
+   * once the group has used three quarters of its own `maxBytes`.
    *
    * Existing jobs still have to store their progress, results and failures, so the queue can grow to twice this limit:
    *
    * - Beyond 1.5 times the limit, a failure is stored with only its `reason`.
-   * - The last free memory (up to 64 KiB) is reserved for one job, because half-finished jobs could otherwise fill the queue and wait for each other.
-   *   While one job's progress uses that reserve, `job.save` throws `group-full` for any other job whose progress would grow.
-   * - At twice the limit, `job.save` and `job.finish` throw `group-full`. An attempt also fails if its result does not fit, and a `run` call or a job
-   *   with `after` is waiting for that result.
+   * - The last free memory (up to 64 KiB) is reserved for one job, because half-finished jobs could otherwise fill the
+   *   queue and wait for each other. While one job's progress uses that reserve, `job.save` throws `group-full` for any
+   *   other job whose progress would grow.
+   * - At twice the limit, `job.save` and `job.finish` throw `group-full`. An attempt also fails if its result does not
+   *   fit, and a `run` call or a job with `after` is waiting for that result.
    *
-   * Only `follow` can exceed these limits: if a single item of the list is larger than `maxBytes`, it becomes a job once the queue is idle.
+   * Only `follow` can exceed these limits: if a single item of the list is larger than `maxBytes`, it becomes a job
+   * once the queue is idle.
    */
   readonly maxBytes?: number | undefined;
-  /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
+  /**
+   * How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of
+   * the memory limit.
+   */
   readonly keepDoneMs?: number | undefined;
-  /** How long a failed job is kept. The queue never drops it early to free memory, but a new job with the same id replaces it. Default: 14 days. */
+  /**
+   * How long a failed job is kept. The queue never drops it early to free memory, but a new job with the same id
+   * replaces it. Default: 14 days.
+   */
   readonly keepFailedMs?: number | undefined;
-  /** How many done and cancelled jobs are kept at most. The oldest are dropped first, and those that another job needs for its `after` do not count. Default: no maximum. */
+  /**
+   * How many done and cancelled jobs are kept at most. The oldest are dropped first, and those that another job needs
+   * for its `after` do not count. Default: no maximum.
+   */
   readonly keepDoneCount?: number | undefined;
   /** The same for failed jobs. Default: no maximum. */
   readonly keepFailedCount?: number | undefined;
@@ -55,32 +68,38 @@ export type QueueOptions = {
 /** The options of one job, for `queue.add` and `emit`. */
 export type JobOptions = {
   /**
-   * Deduplicates jobs: `add` does nothing if an unfinished job has this id. If that job is done, failed or cancelled, the new one replaces it.
-   * Default: a new unique id.
+   * Deduplicates jobs: `add` does nothing if an unfinished job has this id. If that job is done, failed or cancelled,
+   * the new one replaces it. Default: a new unique id.
    */
   readonly id?: string | undefined;
   /**
-   * If the job with this `id` has not ended, it gets this value, key, priority and time, and restarts at its first attempt. Requires `id`. With
-   * `delayMs`, this is a debounce. If the job is running, the last replacement starts after that attempt.
+   * If the job with this `id` has not ended, it gets this value, key, priority and time, and restarts at its first
+   * attempt. Requires `id`. With `delayMs`, this is a debounce. If the job is running, the last replacement starts
+   * after that attempt.
    */
   readonly replace?: boolean | undefined;
   /**
-   * Orders related jobs, such as those of one tenant. Jobs with the same key start in the order in which they became due, and a job that waits for a
-   * retry stays ahead of the later ones. Different keys take turns, so a key with many jobs cannot starve the others.
+   * Orders related jobs, such as those of one tenant. Jobs with the same key start in the order in which they became
+   * due, and a job that waits for a retry stays ahead of the later ones. Different keys take turns, so a key with many
+   * jobs cannot starve the others.
    *
-   * If a key's next job and a job without a key have the same priority, the one that became due first starts first. A retry counts as due from the
-   * end of its backoff.
+   * If a key's next job and a job without a key have the same priority, the one that became due first starts first. A
+   * retry counts as due from the end of its backoff.
    */
   readonly key?: string | undefined;
-  /** The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key. Default: 0. */
+  /**
+   * The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key.
+   * Default: 0.
+   */
   readonly priority?: number | undefined;
   /** The job starts no earlier than this long from now, by the wall clock. */
   readonly delayMs?: number | undefined;
   /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
   readonly at?: number | Date | undefined;
   /**
-   * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted or their ids reused, they
-   * are kept until this one has ended, so its handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
+   * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted
+   * or their ids reused, they are kept until this one has ended, so its handler can `get` their results. A job that
+   * does not exist counts as ended. Cannot be combined with `replace`.
    */
   readonly after?: readonly JobName[] | undefined;
   /** How often this job is tried. Default: the worker's `attempts`. */
@@ -98,7 +117,10 @@ export type ScheduleInfo = {
   readonly nextAtMs: number | undefined;
 };
 
-/** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or `cancelled`. */
+/**
+ * `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or
+ * `cancelled`.
+ */
 export type JobFailure = {
   readonly reason: string;
   readonly data: unknown;
@@ -146,37 +168,46 @@ export type WorkOptions<Value = unknown, Result = unknown> = {
   /**
    * How many jobs this worker runs at once. Default: 1.
    *
-   * A handler deadlocks if it awaits `queue.run` for a job that cannot start until the handler returns, because the job has the same `key` or no slot
-   * is free. It also deadlocks if it awaits its own worker's `close`. Both are logged as a `possible deadlock` after a minute without progress.
+   * A handler deadlocks if it awaits `queue.run` for a job that cannot start until the handler returns, because the job
+   * has the same `key` or no slot is free. It also deadlocks if it awaits its own worker's `close`. Both are logged as
+   * a `possible deadlock` after a minute without progress.
    */
   readonly concurrency?: number | undefined;
   /**
-   * How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5.
+   * How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills
+   * its workers fails too. Default: 5.
    *
-   * Unless it is 1, a handler that throws `machine-failed` or `command-unsupported`, as during a deploy, uses no attempt for up to an hour.
+   * Unless it is 1, a handler that throws `machine-failed` or `command-unsupported`, as during a deploy, uses no
+   * attempt for up to an hour.
    */
   readonly attempts?: number | undefined;
-  /** The wait after a failed attempt, unless the job has its own. The default, which also applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
+  /**
+   * The wait after a failed attempt, unless the job has its own. The default, which also applies after a lost worker,
+   * is 1 s, doubling up to an hour, with jitter.
+   */
   readonly backoffMs?: number | ((attempt: number, error: unknown, job: JobAttempt<Value>) => number) | undefined;
   /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
   readonly attemptTimeoutMs?: number | undefined;
   /**
-   * How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000.
+   * How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000.
+   * Minimum: 5,000.
    *
-   * A worker cannot renew its lease while a handler blocks the event loop, so it sends its renewals and results before it starts the next handler.
-   * That does not help if handlers first await I/O and then block, because several of them can then block in a row. In that case, keep a handler's
-   * blocking time multiplied by `concurrency` under half of `leaseMs`.
+   * A worker cannot renew its lease while a handler blocks the event loop, so it sends its renewals and results before
+   * it starts the next handler. That does not help if handlers first await I/O and then block, because several of them
+   * can then block in a row. In that case, keep a handler's blocking time multiplied by `concurrency` under half of
+   * `leaseMs`.
    */
   readonly leaseMs?: number | undefined;
   /**
    * Called on this node once the group has recorded that an attempt of this worker is done.
    *
-   * Neither hook is awaited, and what they throw is only logged. An attempt that is postponed, handed back or cancelled calls neither.
+   * Neither hook is awaited, and what they throw is only logged. An attempt that is postponed, handed back or cancelled
+   * calls neither.
    */
   readonly onCompleted?: ((job: JobAttempt<Value>, result: Result) => unknown) | undefined;
   /**
-   * The same for each failed attempt, with what the handler threw, or the reason of `signal` after a timeout or a lost lease. An attempt that is
-   * postponed, handed back or cancelled has not failed.
+   * The same for each failed attempt, with what the handler threw, or the reason of `signal` after a timeout or a lost
+   * lease. An attempt that is postponed, handed back or cancelled has not failed.
    */
   readonly onFailed?:
     | ((job: JobAttempt<Value>, error: unknown, outcome: Readonly<{ isLastAttempt: boolean }>) => unknown)
@@ -190,15 +221,19 @@ export type Synchronous<Result> = [Result] extends [void] ? void | undefined : R
 /**
  * One attempt at a job.
  *
- * `signal` aborts when the lease is lost (`lease-lost`), the job is cancelled or times out (`job-failed`), or the worker stops waiting for it (`closed`).
- * The handler's result is then ignored, as it is once `isHeld` was false. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
+ * `signal` aborts when the lease is lost (`lease-lost`), the job is cancelled or times out (`job-failed`), or the
+ * worker stops waiting for it (`closed`). The handler's result is then ignored, as it is once `isHeld` was false. The
+ * job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
  *
- * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
- * share a token.
+ * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower
+ * ones. Jobs that start together share a token.
  */
 export interface Job<Value, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
   readonly id: string;
-  /** 32 hex digits that are the same for all attempts at this job, even after `retry`, and different for every other job, even one with this `id`. */
+  /**
+   * 32 hex digits that are the same for all attempts at this job, even after `retry`, and different for every other
+   * job, even one with this `id`.
+   */
   readonly idempotencyKey: string;
   readonly value: Value;
   readonly key: string | undefined;
@@ -211,13 +246,16 @@ export interface Job<Value, Result = void, Progress = unknown> extends Pick<Leas
   readonly progress: Progress | undefined;
 
   /**
-   * Stores how far the job has come, so that all members see it and the next attempt can continue from there. It waits for room to send.
+   * Stores how far the job has come, so that all members see it and the next attempt can continue from there. It waits
+   * for room to send.
    *
-   * Without `write`, you need not await it: a later call may replace it, and its failure does not fail the attempt unless the handler throws the
-   * error. A call after the attempt has ended stores nothing, and is never an unhandled rejection.
+   * Without `write`, you need not await it: a later call may replace it, and its failure does not fail the attempt
+   * unless the handler throws the error. A call after the attempt has ended stores nothing, and is never an unhandled
+   * rejection.
    *
    * @param write - a transaction that commits with the progress
-   * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`; `group-full`, as for `finish`
+   * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`; `group-full`, as for
+   * `finish`
    */
   save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
 
@@ -227,7 +265,8 @@ export interface Job<Value, Result = void, Progress = unknown> extends Pick<Leas
    * Within `write`, the job has not ended yet, so adding its `id` again needs `replace`.
    *
    * @throws what `write` throws
-   * @throws `group-full`. If the handler rethrows it unchanged, the job is postponed, and uses up attempts only after ten minutes
+   * @throws `group-full`. If the handler rethrows it unchanged, the job is postponed, and uses up attempts only after
+   * ten minutes
    * @throws the reason of `signal`. The transaction may still have committed, and then the job does not run again
    */
   finish(write: (on: On) => Synchronous<Result>): Promise<Result>;
@@ -247,9 +286,11 @@ export type JobChange<Value, Result, Progress> = {
 };
 
 /**
- * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause`, `resume` and `unschedule` can be part of a transaction.
+ * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause`, `resume` and `unschedule` can
+ * be part of a transaction.
  *
- * `work`, `schedule` and `follow` return immediately, and their handles keep working through elections. If one cannot continue, its `closed` gives the error.
+ * `work`, `schedule` and `follow` return immediately, and their handles keep working through elections. If one cannot
+ * continue, its `closed` gives the error.
  */
 export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   readonly name: string;
@@ -263,7 +304,10 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    * @throws `not-ready` on a member that has not been online yet
    */
   get(id: string): JobInfo<Value, Result, Progress> | undefined;
-  /** Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if delayed, or the latest if ended. */
+  /**
+   * Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if
+   * delayed, or the latest if ended.
+   */
   jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<Value, Result, Progress>>;
   /** Returns the schedules that the group remembers, by id, even those that no node has open. */
   schedules(): readonly ScheduleInfo[];
@@ -297,13 +341,19 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    * example if the queue has no worker. A timeout or an abort ends the wait, but not the job.
    *
    * @throws `job-failed` if the job fails, is cancelled or is deleted; the errors of `add`
-   * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after the job ended
+   * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after
+   * the job ended
    */
   run(value: In, options?: Deadline & Omit<JobOptions, "replace">): Promise<Result>;
 
-  /** Cancels a job, and aborts its handler on any node. The result is `false` if the job had ended or does not exist. */
+  /**
+   * Cancels a job, and aborts its handler on any node. The result is `false` if the job had ended or does not exist.
+   */
   cancel(id: string, options?: Deadline): Written;
-  /** Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is `false` for any other job. */
+  /**
+   * Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is
+   * `false` for any other job.
+   */
   retry(id: string, options?: Deadline): Written;
   /**
    * Deletes a job, and aborts its handler if it is running. Unlike `cancel`, it keeps no record of the job. The result
@@ -322,7 +372,10 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    * automatically after that time, unless it is already paused for longer. The result is whether it changed anything.
    */
   pause(options?: Deadline & Options<{ forMs: number }>): Written;
-  /** Lets all workers take jobs again, even before the `forMs` of `pause` has passed. The result is `false` if the queue was not paused. */
+  /**
+   * Lets all workers take jobs again, even before the `forMs` of `pause` has passed. The result is `false` if the queue
+   * was not paused.
+   */
   resume(options?: Deadline): Written;
 
   /**
@@ -343,13 +396,14 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   ): Handle;
 
   /**
-   * Adds a recurring job, for as long as such a handle is open on some node. The group takes each scheduled time once, however many nodes call
-   * this. Missed times result in one job, and each job replaces the previous one.
+   * Adds a recurring job, for as long as such a handle is open on some node. The group takes each scheduled time once,
+   * however many nodes call this. Missed times result in one job, and each job replaces the previous one.
    *
    * @example
    * mails.schedule("hourly-report", 3_600_000, { to: "ada@example.com" });
    *
-   * @param next - an interval in milliseconds, counted from 1970, or a function such as `(after) => cron.nextRun(after)`
+   * @param next - an interval in milliseconds, counted from 1970, or a function such as
+   * `(after) => cron.nextRun(after)`
    * @throws `bad-option`, `schema-rejected`, `not-encodable`
    */
   schedule(
@@ -374,7 +428,8 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    * jobs. If `where` or `key` throws, the item becomes a failed job.
    *
    * @param list - must be in the same group, and have the same `codec`
-   * @param options.since - the position after which to start, which counts only the first time. Default: 0, which takes all that the list holds
+   * @param options.since - the position after which to start, which counts only the first time. Default: 0, which takes
+   * all that the list holds
    * @throws `bad-option`
    */
   follow(

@@ -20,7 +20,9 @@ interface Watched {
   /** The token of its slot. */
   readonly token: number;
   local: LocalEnding | undefined;
-  /** The job after the group has ended the attempt. If this member has missed that change, it is `retried` or `unknown`. */
+  /**
+   * The job after the group has ended the attempt. If this member has missed that change, it is `retried` or `unknown`.
+   */
   recorded: JobRecord | "retried" | "unknown" | undefined;
 }
 
@@ -78,7 +80,10 @@ export class WorkerHooks {
     }
   }
 
-  /** The group will confirm nothing more. Failures are still reported, but a job whose result is not stored may run again. */
+  /**
+   * The group will confirm nothing more. Failures are still reported, but a job whose result is not stored may run
+   * again.
+   */
   flush(): void {
     for (const { job, local } of this.#watched.values()) if (local?.type === "failed") this.#callHook(job, local);
     this.#watched.clear();

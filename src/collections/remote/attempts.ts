@@ -31,7 +31,10 @@ export const ATTEMPT_CALLS = {
 
 type Parts = Readonly<{ host: RemoteHost; sender: RemoteSender; writes: RemoteWrites }>;
 
-/** Plans a remote worker's `save`, `finish` or `fail`. With `keepsSlot`, the handler still runs, and a later `fail` frees its slot. */
+/**
+ * Plans a remote worker's `save`, `finish` or `fail`. With `keepsSlot`, the handler still runs, and a later `fail`
+ * frees its slot.
+ */
 export function planAttemptCall({ host, sender, writes }: Parts, call: RemoteCall, context: CallContext): Step {
   const [collection, method] = call;
   const { caller } = context;

@@ -19,7 +19,10 @@ export interface FeedReader {
   onLost(): void;
 }
 
-/** The changes of one collection, stored once for all remote watchers, so that their number does not multiply the memory. */
+/**
+ * The changes of one collection, stored once for all remote watchers, so that their number does not multiply the
+ * memory.
+ */
 export class ChangeFeed {
   end: FeedPlace = { bytes: 0, next: undefined };
   readonly #access: Access;

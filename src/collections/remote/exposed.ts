@@ -72,7 +72,11 @@ export class Exposed {
     return typeof member === "function" ? member.apply(this.view, input) : member;
   }
 
-  /** Reads one key in a transaction's draft. @returns the value there, and the key's position in the replica */
+  /**
+   * Reads one key in a transaction's draft.
+   *
+   * @returns the value there, and the key's position in the replica
+   */
   preview(call: RemoteCall, peek: WriteScope["peek"]): { readonly value: unknown; readonly position: number } {
     if (!TRACKED_READS.includes(call[1]) || !isListed(this.methods.reads, call[1]))
       throw badOption(
@@ -88,7 +92,11 @@ export class Exposed {
     }
   }
 
-  /** Validates the key of a transaction's check. @returns its stored form, and the position of its last write */
+  /**
+   * Validates the key of a transaction's check.
+   *
+   * @returns its stored form, and the position of its last write
+   */
   locate(given: unknown): { readonly key: Key; readonly position: number } {
     const method = ["has", "get"].find((name) => isListed(this.methods.reads, name));
     if (method === undefined)
@@ -105,7 +113,11 @@ export class Exposed {
     }
   }
 
-  /** Validates a write. @returns what it asks of the group, and its unchecked `lease` option */
+  /**
+   * Validates a write.
+   *
+   * @returns what it asks of the group, and its unchecked `lease` option
+   */
   capture(call: RemoteCall, scope: WriteScope): { readonly request: Request<unknown>; readonly lease: unknown } {
     const method = call[1];
     const input = call.slice(2);

@@ -47,7 +47,10 @@ export class RemoteHost {
     );
   }
 
-  /** @throws `group-offline` if the caller's incarnation has ended, because its positions and tokens mean nothing in the next one */
+  /**
+   * @throws `group-offline` if the caller's incarnation has ended, because its positions and tokens mean nothing in the
+   * next one
+   */
   stateFor({ history }: Caller): CollectionsState {
     const state = this.member.requireState();
     history.throwIfAborted();

@@ -1,4 +1,5 @@
-// All gateways derive the same ids from a client's names, in every release. Each includes the grant, so one caller cannot act as another.
+// All gateways derive the same ids from a client's names, in every release. Each includes the grant, so one caller
+// cannot act as another.
 import { createHash } from "node:crypto";
 import { SESSION } from "../state/index.ts";
 
@@ -34,14 +35,19 @@ export function workerIdOf(grant: string, worker: string): number {
   return idOf(hashOf("worker", grant, worker));
 }
 
-/** Every copy of a call must give its jobs the same ids. @param count - counts the jobs of one transaction */
+/**
+ * Every copy of a call must give its jobs the same ids.
+ *
+ * @param count - counts the jobs of one transaction
+ */
 export function jobIdOf({ hash }: SessionId, call: number, count: number): string {
   return `${Buffer.from(hash, "latin1").toString("hex", 6)}-${call.toString(36)}-${count.toString(36)}`;
 }
 
 /**
- * Distinguishes a copy of a call from a different call with its number. It takes the call as parsed JSON, because the operations that it becomes
- * depend on the gateway's codecs and clock. FNV-1a is enough, because a collision can only harm the client that has reused its own number.
+ * Distinguishes a copy of a call from a different call with its number. It takes the call as parsed JSON, because the
+ * operations that it becomes depend on the gateway's codecs and clock. FNV-1a is enough, because a collision can only
+ * harm the client that has reused its own number.
  */
 export function callHashOf(call: unknown): number {
   const text = JSON.stringify(call);

@@ -1,6 +1,6 @@
 /**
- * The calls of remote clients, on the member that runs their gateway. `RemoteCollections` turns a call into a `Step`, and `RemoteSender` sends
- * the steps that write. Nothing here knows HTTP or JSON. See docs/internals/gateway.md.
+ * The calls of remote clients, on the member that runs their gateway. `RemoteCollections` turns a call into a `Step`,
+ * and `RemoteSender` sends the steps that write. Nothing here knows HTTP or JSON. See docs/internals/gateway.md.
  */
 
 export type { WatchType } from "../remote-methods.ts";

@@ -1,7 +1,9 @@
 import { badOption, checkInteger, LIMITS } from "../../env/index.ts";
 import { textOf } from "../queue/options.ts";
 
-/** Names one attempt. It is not secret: the gateway checks that the attempt belongs to a worker of the caller's grant. */
+/**
+ * Names one attempt. It is not secret: the gateway checks that the attempt belongs to a worker of the caller's grant.
+ */
 export interface JobLease {
   readonly history: string;
   readonly worker: string;

@@ -9,7 +9,10 @@ import type { RemoteHost } from "./host.ts";
 
 const SORT_STEP_KEYS = 32;
 
-/** Yields the items of a page, and undefined for each row that it skips, so that the reader can pause during a long scan. */
+/**
+ * Yields the items of a page, and undefined for each row that it skips, so that the reader can pause during a long
+ * scan.
+ */
 export type Page = Iterable<{ readonly item: unknown } | undefined>;
 
 export function planPage(

@@ -15,11 +15,17 @@ const OPTIONS: Record<WatchType, readonly string[]> = { entries: ["initial", "sy
 /** A capture copies one reference per entry, until a collection is large enough to share its pages. */
 const CAPTURE = { entryBytes: 8, entriesMax: 16_384 } as const;
 
-/** One remote watcher. The view's ordinary buffer makes its events, but gets each change from the shared feed only when the client is ready for it. */
+/**
+ * One remote watcher. The view's ordinary buffer makes its events, but gets each change from the shared feed only when
+ * the client is ready for it.
+ */
 export class RemoteWatch implements FeedReader {
   readonly type: WatchType;
   readonly position: number;
-  /** For a list, the number of items that precede the watch. A client that resumes can tell from it that it has missed a deletion. */
+  /**
+   * For a list, the number of items that precede the watch. A client that resumes can tell from it that it has missed a
+   * deletion.
+   */
   readonly earlierItems: number;
   /** The memory that it needs until it has sent the initial entries. */
   readonly initialBytes: number;
@@ -65,7 +71,11 @@ export class RemoteWatch implements FeedReader {
     return this.#feed.end.bytes - this.#place.bytes;
   }
 
-  /** Does one small step. @returns an event, `more` if another step may find one, or undefined if it has caught up */
+  /**
+   * Does one small step.
+   *
+   * @returns an event, `more` if another step may find one, or undefined if it has caught up
+   */
   next(): { readonly event: unknown } | "more" | undefined {
     const found = this.#buffer.take();
     if (found !== undefined)

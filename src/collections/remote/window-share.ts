@@ -4,7 +4,10 @@ import { overloaded } from "./calls.ts";
 /** Renewals and releases may use a little more than other commands. */
 const SHARE = { write: 1 / 2, urgent: 5 / 8 } as const;
 
-/** Keeps the commands of remote clients within a share of the proposer's window, so that the member's own writes continue. */
+/**
+ * Keeps the commands of remote clients within a share of the proposer's window, so that the member's own writes
+ * continue.
+ */
 export class WindowShare {
   #entries = 0;
   #bytes = 0;

@@ -54,7 +54,10 @@ export class RemoteWrites {
     return writeStep(context, { request, checks: preconditions.length && fences.length + preconditions.length });
   }
 
-  /** Plans a read that sees the writes of an open transaction. It applies nothing, and ignores their conditions, which the commit checks. */
+  /**
+   * Plans a read that sees the writes of an open transaction. It applies nothing, and ignores their conditions, which
+   * the commit checks.
+   */
   #planPreview(call: RemoteCall, context: CallContext): Step {
     const { caller } = context;
     const { read, writes = [] } = optionsOf(call, 0, ["read", "writes"]);
@@ -70,7 +73,11 @@ export class RemoteWrites {
     return { type: "read", read: preview };
   }
 
-  /** Joins writes into one request. @param first - the preconditions that precede their own */
+  /**
+   * Joins writes into one request.
+   *
+   * @param first - the preconditions that precede their own
+   */
   atomicRequestOf(writes: unknown, context: CallContext, first: readonly Precondition[]): Request<unknown> {
     const operations: Operation[] = [];
     const preconditions = [...first];
@@ -125,7 +132,10 @@ export class RemoteWrites {
     };
   }
 
-  /** The state after a transaction's earlier writes, for a preview, and for the schema that checks the sum of an `increment`. */
+  /**
+   * The state after a transaction's earlier writes, for a preview, and for the schema that checks the sum of an
+   * `increment`.
+   */
   #peekAfter(operations: readonly Operation[], caller: Caller): WriteScope["peek"] {
     let draft: TransactionDraft | undefined;
     let count = 0;
@@ -166,7 +176,10 @@ function scopeOf({ caller, index }: CallContext, peek: WriteScope["peek"]): Writ
   return { peek, newJobId: () => caller.session && jobIdOf(caller.session, callNumberOf(caller, index), jobs++) };
 }
 
-/** The group checks all preconditions before it applies any operation, so a precondition cannot depend on an earlier one. */
+/**
+ * The group checks all preconditions before it applies any operation, so a precondition cannot depend on an earlier
+ * one.
+ */
 function checkNotWritten(precondition: Precondition, keys: ReadonlySet<Key | undefined> | undefined): Precondition {
   if (precondition.type === "lease" || keys === undefined) return precondition;
   if (precondition.type === "key" && !keys.has(precondition.key) && !keys.has(undefined)) return precondition;

@@ -23,7 +23,10 @@ import { isSave, isWriteAttempt, type WriteAttempt } from "./queue/worker-operat
 import { refuse, type Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
-/** Rejects a command that would grow a backlog beyond its limits. A job's `save` or `finish` has higher ones, or a full queue could not drain. */
+/**
+ * Rejects a command that would grow a backlog beyond its limits. A job's `save` or `finish` has higher ones, or a full
+ * queue could not drain.
+ */
 export function checkBacklog(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
   const grows = operations.find((operation) => isAddJob(operation) || outrunsFollower(store, operation, operations));
   if (grows === undefined) return;
@@ -48,8 +51,8 @@ export function checkBacklog(store: Store, types: OperationTypes, operations: re
 }
 
 /**
- * Rejects a command that would grow a queue beyond `drainRoom`, whether by progress, a result, a retry or a schedule. An `add` has lower limits, so it
- * matters here only together with those. Since version 3.
+ * Rejects a command that would grow a queue beyond `drainRoom`, whether by progress, a result, a retry or a schedule.
+ * An `add` has lower limits, so it matters here only together with those. Since version 3.
  */
 export function checkCeiling(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
   if (operations.every(isAddJob)) return;

@@ -9,8 +9,9 @@ import { LockCollection } from "./lock-collection.ts";
 export const COMPUTATION_PREFIX = "mosaik:cache:";
 
 /**
- * The values that are being computed for caches. Each has a lock, and its holder stores the result only if the lock's position is still the one at which
- * it started. From version 4, a write to the cache moves that position, so even deleting an absent key keeps the result out.
+ * The values that are being computed for caches. Each has a lock, and its holder stores the result only if the lock's
+ * position is still the one at which it started. From version 4, a write to the cache moves that position, so even
+ * deleting an absent key keeps the result out.
  */
 export class CacheComputations {
   /** By the name of the cache. */

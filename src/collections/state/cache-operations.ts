@@ -11,7 +11,10 @@ import type { StoredEntry } from "./stored-entry.ts";
 /** Writes a value like `Put`, but leaves a quarter of the group's memory free. Since version 2. */
 export interface CachePut extends Omit<Put, "code"> {
   readonly code: 6;
-  /** Other entries of the map are evicted until it holds at most this much, and the quarter is free. With 0, nothing is evicted. */
+  /**
+   * Other entries of the map are evicted until it holds at most this much, and the quarter is free. With 0, nothing is
+   * evicted.
+   */
   readonly budgetBytes: number;
 }
 
@@ -32,7 +35,10 @@ function useAt({ position }: Store, index: number): number {
   return position * USED_KEYS_MAX + index;
 }
 
-/** How far a cache may fill a group. All members must agree, so the share changes only with the version of the state machine. */
+/**
+ * How far a cache may fill a group. All members must agree, so the share changes only with the version of the state
+ * machine.
+ */
 export function cacheBytesMax(bytesMax: number): number {
   return Math.floor(0.75 * bytesMax);
 }
@@ -132,12 +138,16 @@ export function fitsAfterEviction(store: Store, puts: readonly [CachePut, ...Cac
 }
 
 /**
- * The most entries that one command evicts. They take more memory than a cache's largest command adds, so a map above its limits shrinks with each write.
- * All members must agree, so it changes only with the version of the state machine.
+ * The most entries that one command evicts. They take more memory than a cache's largest command adds, so a map above
+ * its limits shrinks with each write. All members must agree, so it changes only with the version of the state machine.
  */
 export const EVICTIONS_MAX = 8_192;
 
-/** Removes entries until the map is within its budget and the group within `limitBytes`. The written entry stays. @returns how many it removed */
+/**
+ * Removes entries until the map is within its budget and the group within `limitBytes`. The written entry stays.
+ *
+ * @returns how many it removed
+ */
 export function evict(
   store: Store,
   { collection, key: kept, budgetBytes }: Pick<CachePut, "collection" | "key" | "budgetBytes">,

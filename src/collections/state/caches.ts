@@ -6,8 +6,9 @@ import type { Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
 /**
- * The maps that give way to other collections. From version 4, an entry with a `usedAt` counts as free memory for their writes, and is evicted after
- * them. An entry that a plain write has stored has none, so it is safe even under a name that was a cache before.
+ * The maps that give way to other collections. From version 4, an entry with a `usedAt` counts as free memory for their
+ * writes, and is evicted after them. An entry that a plain write has stored has none, so it is safe even under a name
+ * that was a cache before.
  */
 export class Caches {
   /** Replicas may differ in its order, and in the maps that have nothing to evict. */
@@ -32,7 +33,11 @@ export class Caches {
     this.#maps.delete(name);
   }
 
-  /** Evicts until a quarter of the group is free. It exceeds `EVICTIONS_MAX` only to undo growth beyond the limit. @param formerBytes - before the command */
+  /**
+   * Evicts until a quarter of the group is free. It exceeds `EVICTIONS_MAX` only to undo growth beyond the limit.
+   *
+   * @param formerBytes - before the command
+   */
   shrink(store: Store, formerBytes: number): void {
     const [goalBytes, limitBytes] = [cacheBytesMax(store.bytesMax), Math.max(store.bytesMax, formerBytes)];
     for (let count = 0; store.bytes > (count < EVICTIONS_MAX ? goalBytes : limitBytes); count++) {

@@ -1,6 +1,9 @@
 import type { WriteAnswer } from "./command-types.ts";
 
-/** A call's answer, or why it was rejected. `isLost` means that the answer was too large to keep. See `SessionWrite` for `callHash`. */
+/**
+ * A call's answer, or why it was rejected. `isLost` means that the answer was too large to keep. See `SessionWrite` for
+ * `callHash`.
+ */
 export type CallOutcome = { readonly position: number; readonly callHash?: number } & (
   | { readonly answer: WriteAnswer }
   | { readonly reason: string; readonly data: unknown }
@@ -42,8 +45,8 @@ function positionOf(outcome: KeptOutcome): number {
 const STALE_MIN = 64;
 
 /**
- * The outcomes of a client's latest calls. A replica that installed a snapshot did not apply the commands, so the caller looks its outcome up here. Each
- * command reports up to which call the client has all outcomes.
+ * The outcomes of a client's latest calls. A replica that installed a snapshot did not apply the commands, so the
+ * caller looks its outcome up here. Each command reports up to which call the client has all outcomes.
  *
  * Every write passes through here, so the outcomes are in two plain arrays. A map is twenty times slower.
  */

@@ -4,7 +4,11 @@ import { LayeredStore } from "./layered-store.ts";
 import type { Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
-/** Checks each operation of a command against the state that the operations before it leave. Changes nothing. @throws Rejection */
+/**
+ * Checks each operation of a command against the state that the operations before it leave. Changes nothing.
+ *
+ * @throws Rejection
+ */
 export function checkInOrder(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
   // Released members check the edit of a job only if it is a separate command, and all members must agree.
   const checked = operations.filter((one) => types.of(one).check !== undefined && one.kind !== KIND.queue);

@@ -3,7 +3,9 @@ import { PrefixSums } from "./prefix-sums.ts";
 /** A longer chunk is split. */
 const CHUNK_MAX = 512;
 
-/** An owner is a number, because a queue has twenty sequences, and an object for each would add a fifth to its memory. */
+/**
+ * An owner is a number, because a queue has twenty sequences, and an object for each would add a fifth to its memory.
+ */
 let lastOwner = 0;
 
 interface Chunk<T> {
@@ -21,7 +23,8 @@ interface ChunkPlace {
 /**
  * An ordered sequence with access by index, and binary search if it is sorted.
  *
- * Items are stored in chunks, so a change in the middle moves few of them. Copies are cheap because the chunks are copy-on-write.
+ * Items are stored in chunks, so a change in the middle moves few of them. Copies are cheap because the chunks are
+ * copy-on-write.
  *
  * A search takes a predicate that is true for a prefix of the items and false for the rest.
  */
@@ -99,7 +102,11 @@ export class ChunkedArray<T> implements Iterable<T> {
     this.#insertItems(this.#binarySearch(isBefore), [item]);
   }
 
-  /** Removes the item after those for which `isBefore` holds. @param only - if given, any other item stays */
+  /**
+   * Removes the item after those for which `isBefore` holds.
+   *
+   * @param only - if given, any other item stays
+   */
   removeAfter(isBefore: (item: T) => boolean, only?: T): void {
     const place = this.#binarySearch(isBefore);
     if (only === undefined || this.#chunks[place.chunk]?.items[place.at] === only) this.#removeFromChunk(place, 1);
@@ -111,7 +118,10 @@ export class ChunkedArray<T> implements Iterable<T> {
     return chunk === this.#chunks.length ? this.#length : this.#chunkLengths().sumOf(chunk) + at;
   }
 
-  /** Copies the items after those for which `isBefore` holds, as long as `isWithin` holds. Unlike an iterator, this does not slow down later changes. */
+  /**
+   * Copies the items after those for which `isBefore` holds, as long as `isWithin` holds. Unlike an iterator, this does
+   * not slow down later changes.
+   */
   range(isBefore: (item: T) => boolean, isWithin: (item: T) => boolean, max: number): T[] {
     const found: T[] = [];
     for (let { chunk, at } = this.#binarySearch(isBefore); chunk < this.#chunks.length; chunk++, at = 0) {

@@ -2,11 +2,13 @@ import { CallResults } from "./call-results.ts";
 import type { Write } from "./command-types.ts";
 import { SESSION, Sessions } from "./sessions.ts";
 
-/** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */
+/**
+ * An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes.
+ */
 const FORGET_AFTER_MS = 600_000;
 /**
- * The memory limit for values kept for their callers, such as taken items. Beyond it, the oldest are dropped until half is free. Nearly all of those belong
- * to processes that are gone. All members must agree on it, so it never changes.
+ * The memory limit for values kept for their callers, such as taken items. Beyond it, the oldest are dropped until half
+ * is free. Nearly all of those belong to processes that are gone. All members must agree on it, so it never changes.
  */
 const KEPT_BYTES_MAX = 16 * 1_048_576;
 
@@ -51,7 +53,11 @@ export class Clients {
     return this.#clients.get(id);
   }
 
-  /** Records a client's activity, and drops the answers that it has received. @returns undefined for an unknown client */
+  /**
+   * Records a client's activity, and drops the answers that it has received.
+   *
+   * @returns undefined for an unknown client
+   */
   recordWrite({ client: id, settled, doubtful }: Write, timeMs: number): Client | undefined {
     const client = this.#latest?.id === id ? this.#latest : this.#clients.get(id);
     if (client === undefined) return undefined;

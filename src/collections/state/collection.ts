@@ -8,7 +8,10 @@ import type { Kind } from "./kind-codes.ts";
 export interface CollectionFactory {
   /** Creates an empty collection. */
   create(name: string, kind: Kind): Collection;
-  /** The memory of an empty collection, without its name. Like all figures in `memory-costs.ts`, it changes only with the state machine's version. */
+  /**
+   * The memory of an empty collection, without its name. Like all figures in `memory-costs.ts`, it changes only with
+   * the state machine's version.
+   */
   readonly emptyBytes: number;
   /** An upper bound of the memory of one item, without its key and value. */
   readonly itemBytesMax: number;
@@ -27,7 +30,8 @@ export interface ContentItem {
 }
 
 /**
- * One collection of a group. Items are immutable and a change replaces them, so a snapshot is just a list of the current items.
+ * One collection of a group. Items are immutable and a change replaces them, so a snapshot is just a list of the
+ * current items.
  */
 export interface Collection {
   readonly kind: Kind;

@@ -18,7 +18,10 @@ export type Precondition =
   | { readonly type: "key"; readonly collection: string; readonly key: Key; readonly position: number }
   /** The collection was last changed at `position`; 0: it was empty. */
   | { readonly type: "whole"; readonly collection: string; readonly position: number }
-  /** The client's claim of this number holds the lock, or the job is running under this token. `position` is the fencing token, for the error. */
+  /**
+   * The client's claim of this number holds the lock, or the job is running under this token. `position` is the fencing
+   * token, for the error.
+   */
   | {
       readonly type: "lease";
       readonly collection: string;
@@ -45,7 +48,10 @@ export interface Write {
   readonly isRepeated: boolean;
   /** How long the call waits for its turn. If undefined, as long as it sends keep-alives. */
   readonly waitMs?: number | undefined;
-  /** The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`. Since version 2. */
+  /**
+   * The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`.
+   * Since version 2.
+   */
   readonly wallMs?: number | undefined;
   /** Set if a gateway sends the command for a remote client. Since version 3. */
   readonly session?: SessionWrite["session"] | undefined;

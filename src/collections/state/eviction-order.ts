@@ -10,11 +10,12 @@ import type { StoredEntry } from "./stored-entry.ts";
 const SORTED_PER_CHANGE = 4;
 
 /**
- * The entries of a map in the order of their eviction: least recently used, then soonest to expire, then oldest write, then by key. Entries from before
- * version 4 have no recorded use, so they come first.
+ * The entries of a map in the order of their eviction: least recently used, then soonest to expire, then oldest write,
+ * then by key. Entries from before version 4 have no recorded use, so they come first.
  *
- * It depends only on the entries, so it is not part of a snapshot, and each replica builds it when it first needs it. Sorting a large map would
- * block the event loop, so the initial entries start in a binary heap, which takes linear time to build, and are sorted a few at a time.
+ * It depends only on the entries, so it is not part of a snapshot, and each replica builds it when it first needs it.
+ * Sorting a large map would block the event loop, so the initial entries start in a binary heap, which takes linear
+ * time to build, and are sorted a few at a time.
  */
 export class EvictionOrder {
   /** The memory of the entries, as version 2 counts it. */
@@ -90,7 +91,10 @@ function compare(a: StoredEntry, b: StoredEntry): number {
   return textOfKey(a.key) < textOfKey(b.key) ? -1 : 1;
 }
 
-/** Group time and the wall clock cannot be compared. A cache uses `ttlMs` only before version 2, so those entries are the older ones and come first. */
+/**
+ * Group time and the wall clock cannot be compared. A cache uses `ttlMs` only before version 2, so those entries are
+ * the older ones and come first.
+ */
 function endOf({ lifetime }: StoredEntry): number {
   if (lifetime === undefined || "client" in lifetime) return Number.MAX_SAFE_INTEGER;
   return "dueMs" in lifetime ? lifetime.dueMs : 4 * LIFETIME_MS_MAX + lifetime.expiresAt;

@@ -16,11 +16,13 @@ const VALUE_BYTES_MAX = 8 * 1_048_576;
 const LAPSE_BYTES = 160;
 
 /**
- * The leased keys that expired and were not restored, written or deleted since, so a key that exists has no record. An owner that catches up by a
- * snapshot writes exactly these again, whichever commands it missed. Only version 2 of the state machine records them.
+ * The leased keys that expired and were not restored, written or deleted since, so a key that exists has no record. An
+ * owner that catches up by a snapshot writes exactly these again, whichever commands it missed. Only version 2 of the
+ * state machine records them.
  *
- * A missing key without a record was deleted if the record is complete, or if its lease cannot have expired. Otherwise the owner rewrites it from its
- * old replica. A key that was written under a lock is rewritten only under the same claim.
+ * A missing key without a record was deleted if the record is complete, or if its lease cannot have expired. Otherwise
+ * the owner rewrites it from its old replica. A key that was written under a lock is rewritten only under the same
+ * claim.
  */
 export class ExpiredLeases {
   /** Every lapse from this position on is recorded. Undefined before version 2. */
@@ -68,7 +70,11 @@ export class ExpiredLeases {
     }
   }
 
-  /** Called before an operation of an application takes effect. @param key - undefined: it may change all */
+  /**
+   * Called before an operation of an application takes effect.
+   *
+   * @param key - undefined: it may change all
+   */
   onWrite(operation: Operation, key: Key | undefined): void {
     const keys = this.#byCollection.get(operation.collection);
     if (keys === undefined) return;
@@ -89,7 +95,10 @@ export class ExpiredLeases {
   }
 }
 
-/** Takes the lapses of this moment, and encodes them later as parts of a snapshot. Before version 2 there is no such part. */
+/**
+ * Takes the lapses of this moment, and encodes them later as parts of a snapshot. Before version 2 there is no such
+ * part.
+ */
 export function captureExpiredLeases(
   { completeFrom, all }: ExpiredLeases,
   type: number,
@@ -112,7 +121,11 @@ export function captureExpiredLeases(
   return { [Symbol.iterator]: encode };
 }
 
-/** Adds one part of a snapshot to `lapses`. @throws DecodeError */
+/**
+ * Adds one part of a snapshot to `lapses`.
+ *
+ * @throws DecodeError
+ */
 export function readExpiredLeases(reader: ByteReader, lapses: ExpiredLeases): void {
   lapses.completeFrom = reader.varint();
   while (reader.remaining > 0) {

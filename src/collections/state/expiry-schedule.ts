@@ -1,14 +1,21 @@
 import { type Timed, TimedQueue } from "./timed-queue.ts";
 
-/** Stale items do not count toward `maxBytes`, so they are dropped once there are this many and they make up this share of all. */
+/**
+ * Stale items do not count toward `maxBytes`, so they are dropped once there are this many and they make up this share
+ * of all.
+ */
 const STALE = { count: 1_024, share: 0.2 } as const;
-/** Items that a sweep checks for each command, and for each item that the command made stale. Checking all in one step would block the event loop. */
+/**
+ * Items that a sweep checks for each command, and for each item that the command made stale. Checking all in one step
+ * would block the event loop.
+ */
 const CHECKS = { perCommand: 2, perStale: 5 } as const;
 /** `take` checks at most this many items for each one that it may return. */
 const CHECKS_PER_TAKEN = 4;
 
 /**
- * Tracks what expires next, so that the leader can remove it. It is only an index, so its items are checked against the state.
+ * Tracks what expires next, so that the leader can remove it. It is only an index, so its items are checked against the
+ * state.
  *
  * An item stays here when its subject is replaced or its client renews, and is checked again when it becomes due.
  */
@@ -59,8 +66,8 @@ export class ExpirySchedule {
   }
 
   /**
-   * Returns the items that are due by `nowMs`, and reschedules them for `againMs` because their removal may fail. It may stop early after many renewed
-   * or stale items, so call it again while `nextMs` has passed.
+   * Returns the items that are due by `nowMs`, and reschedules them for `againMs` because their removal may fail. It
+   * may stop early after many renewed or stale items, so call it again while `nextMs` has passed.
    *
    * @param max - the maximum number of items
    */

@@ -11,13 +11,16 @@ export interface Page<V> {
   isShared: boolean;
   previous: Page<V> | undefined;
   next: Page<V> | undefined;
-  /** Set when the page is merged or cleared, so that iterators can follow: its items are now in `page`, without holes, from index `at`. */
+  /**
+   * Set when the page is merged or cleared, so that iterators can follow: its items are now in `page`, without holes,
+   * from index `at`.
+   */
   moved: { readonly page: Page<V>; readonly at: number } | undefined;
 }
 
 /**
- * Items in order of insertion, each addressed by a slot number. They are stored in small pages, so no change copies more than a page, and a capture
- * shares the pages instead of copying the items.
+ * Items in order of insertion, each addressed by a slot number. They are stored in small pages, so no change copies
+ * more than a page, and a capture shares the pages instead of copying the items.
  */
 export class ItemPages<V> {
   readonly #byId: (Page<V> | undefined)[] = [];
@@ -125,7 +128,10 @@ export class ItemPages<V> {
   }
 }
 
-/** Iterates from an index of a page. As with a `Map`, it visits items that are added meanwhile, and skips those that are deleted. */
+/**
+ * Iterates from an index of a page. As with a `Map`, it visits items that are added meanwhile, and skips those that are
+ * deleted.
+ */
 export function* itemsFrom<V>(page: Page<V>, at: number): Generator<V, void, void> {
   for (;;) {
     if (page.moved !== undefined) {

@@ -3,8 +3,9 @@ import { hashSeed } from "../../env/index.ts";
 const [SEED_0, SEED_1] = hashSeed();
 
 /**
- * A 32-bit hash with a secret seed, so that users cannot choose keys that collide. It uses the rounds of HalfSipHash-1-3 on pairs of UTF-16 code units.
- * Hashes differ between processes, so nothing that members must agree on may depend on them.
+ * A 32-bit hash with a secret seed, so that users cannot choose keys that collide. It uses the rounds of
+ * HalfSipHash-1-3 on pairs of UTF-16 code units. Hashes differ between processes, so nothing that members must agree on
+ * may depend on them.
  */
 export function hashOfText(text: string): number {
   const { length } = text;

@@ -4,21 +4,28 @@ import { hashOfText } from "./key-hash.ts";
 import type { ItemMap } from "./layered-map.ts";
 import { NO_SLOT, SlotIndex } from "./slot-index.ts";
 
-/** A `Map` rehashes all its keys in one step when it grows, which takes about 100 ms for a million, so it holds at most this many. */
+/**
+ * A `Map` rehashes all its keys in one step when it grows, which takes about 100 ms for a million, so it holds at most
+ * this many.
+ */
 export const SMALL_SIZE_MAX = 16_384;
 
 interface Keyed {
   readonly key: Key;
 }
 
-/** The pages that a full `Map` was copied to. Only iterators that started on that `Map` need them, so they are held weakly. */
+/**
+ * The pages that a full `Map` was copied to. Only iterators that started on that `Map` need them, so they are held
+ * weakly.
+ */
 const copies = new WeakMap<object, readonly Page<unknown>[]>();
 
 /**
- * Items by their keys, in order of insertion, as in a `Map`. It starts as a `Map`, and becomes a `LargeKeyMap` when that is full.
+ * Items by their keys, in order of insertion, as in a `Map`. It starts as a `Map`, and becomes a `LargeKeyMap` when
+ * that is full.
  *
- * V8 hashes numbers predictably, so a service's users could choose colliding keys and slow the map down. String hashes are seeded, so numbers are looked up
- * as strings.
+ * V8 hashes numbers predictably, so a service's users could choose colliding keys and slow the map down. String hashes
+ * are seeded, so numbers are looked up as strings.
  */
 export class KeyMap<V extends Keyed> implements ItemMap<Key, V> {
   #small: Map<string, V> | undefined = new Map();

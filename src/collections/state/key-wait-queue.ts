@@ -10,7 +10,10 @@ export type Needs = ReadonlyMap<string, ReadonlySet<Key> | "all">;
 // All members must agree on whose turn it is, so these two times never change.
 /** How long the call whose turn it is may block others. */
 export const TURN_MS = 1_000;
-/** Queued calls send a keep-alive once per second. After this long without one, the process is considered dead or unreachable. */
+/**
+ * Queued calls send a keep-alive once per second. After this long without one, the process is considered dead or
+ * unreachable.
+ */
 export const SILENT_MS = 3_000;
 
 /** The place of one call in the line. */
@@ -22,13 +25,19 @@ export interface QueuedCall {
   readonly order: number;
   /** What the last attempt needed. */
   needs: Needs;
-  /** The group time of the call's last keep-alive. Backdated if the call waits for less than `SILENT_MS`, so that its place expires with its wait. */
+  /**
+   * The group time of the call's last keep-alive. Backdated if the call waits for less than `SILENT_MS`, so that its
+   * place expires with its wait.
+   */
   heardMs: number;
   /** When this call, at the head of the line, started to block others. */
   turnMs: number | undefined;
 }
 
-/** The places that need something of one collection. Each set is in the order of the line, so all members find the same place first. */
+/**
+ * The places that need something of one collection. Each set is in the order of the line, so all members find the same
+ * place first.
+ */
 interface Waiting {
   readonly any: Set<QueuedCall>;
   readonly all: Set<QueuedCall>;
@@ -38,9 +47,9 @@ interface Waiting {
 /**
  * A fair queue for calls that compete for the same keys.
  *
- * Without it the leader's node would always win, because other nodes see each change later and their conditional writes arrive too late. A call takes a
- * place by its second conflict. Until it finishes, or for one second, all other writes to its keys queue behind it in order of arrival. The first call is
- * never blocked, so there is always progress.
+ * Without it the leader's node would always win, because other nodes see each change later and their conditional writes
+ * arrive too late. A call takes a place by its second conflict. Until it finishes, or for one second, all other writes
+ * to its keys queue behind it in order of arrival. The first call is never blocked, so there is always progress.
  */
 export class KeyWaitQueue {
   readonly #places = new Map<string, QueuedCall>();
@@ -71,8 +80,8 @@ export class KeyWaitQueue {
   }
 
   /**
-   * Takes a place, or notes a further attempt. The place ends when the call waits no longer. Otherwise the places of calls
-   * that gave up would keep out all others.
+   * Takes a place, or notes a further attempt. The place ends when the call waits no longer. Otherwise the places of
+   * calls that gave up would keep out all others.
    *
    * @returns false if the line is full
    */
@@ -98,7 +107,9 @@ export class KeyWaitQueue {
     return true;
   }
 
-  /** Records that the call is still waiting. Drops places before it that were left, or whose turn has lasted too long. */
+  /**
+   * Records that the call is still waiting. Drops places before it that were left, or whose turn has lasted too long.
+   */
   stay(client: number, number: number, waitMs: number, timeMs: number): void {
     const place = this.#places.get(idOf(client, number));
     if (place === undefined) return;
@@ -112,7 +123,10 @@ export class KeyWaitQueue {
     return place !== undefined && this.#earlierConflict(place.order, place.needs) === undefined;
   }
 
-  /** Drops the oldest places while their processes are unresponsive. Otherwise such a place stays until a write needs its keys. Since version 2. */
+  /**
+   * Drops the oldest places while their processes are unresponsive. Otherwise such a place stays until a write needs
+   * its keys. Since version 2.
+   */
   dropAbandoned(timeMs: number): void {
     for (const place of this.#places.values()) {
       const { heardMs, turnMs } = place;
@@ -126,7 +140,11 @@ export class KeyWaitQueue {
     return this.#earlierConflict(position + 1, needs) !== undefined;
   }
 
-  /** The places that need this key, in order. @param key - undefined: any key of the collection */
+  /**
+   * The places that need this key, in order.
+   *
+   * @param key - undefined: any key of the collection
+   */
   placesAt(collection: string, key: Key | undefined): Iterable<QueuedCall> {
     const waiting = this.#waiting.get(collection);
     return (key === undefined ? waiting?.any : waiting?.byKey.get(textOfKey(key))) ?? [];
@@ -162,8 +180,8 @@ export class KeyWaitQueue {
   }
 
   /**
-   * Since version 4, the later calls of the same process that need these keys lose their places too. Their retries may already be in flight, and would
-   * overtake that of the expired call, which starts again at the end of the line.
+   * Since version 4, the later calls of the same process that need these keys lose their places too. Their retries may
+   * already be in flight, and would overtake that of the expired call, which starts again at the end of the line.
    */
   #expire(expired: QueuedCall): void {
     const { client, number } = expired;
@@ -246,7 +264,10 @@ function idOf(client: number, number: number): string {
   return `${client}/${number}`;
 }
 
-/** Whether both need the same single key or collection, as nearly all retries do. Indexing a place again takes time linear in the line's length. */
+/**
+ * Whether both need the same single key or collection, as nearly all retries do. Indexing a place again takes time
+ * linear in the line's length.
+ */
 function isSameKey(a: Needs, b: Needs): boolean {
   if (a.size !== 1 || b.size !== 1) return false;
   const [[collection, keys]] = [...a] as [[string, ReadonlySet<Key> | "all"]];

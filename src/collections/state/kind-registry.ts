@@ -1,5 +1,5 @@
-// Operation codes: 1–9 maps, sets and single values, 10–19 lists, 20–29 priority queues, 30–39 locks and leased keys, 40–59 job queues,
-// 60–69 housekeeping, 90–99 caches.
+// Operation codes: 1–9 maps, sets and single values, 10–19 lists, 20–29 priority queues, 30–39 locks and leased keys,
+// 40–59 job queues, 60–69 housekeeping, 90–99 caches.
 import { mosaikError } from "../../env/index.ts";
 import { CACHE_OPERATIONS } from "./cache-operations.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";

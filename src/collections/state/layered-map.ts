@@ -9,7 +9,8 @@ export interface ItemMap<K, V> {
 }
 
 /**
- * A copy-on-write layer over another map. It behaves like a copy, including key order, but costs only as much as its changes.
+ * A copy-on-write layer over another map. It behaves like a copy, including key order, but costs only as much as its
+ * changes.
  */
 export class LayeredMap<K, V> implements ItemMap<K, V> {
   readonly #base: ItemMap<K, V>;

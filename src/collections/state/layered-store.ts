@@ -4,7 +4,10 @@ import type { Collection } from "./collection.ts";
 import type { ExpiredLease } from "./lifetime-codec.ts";
 import { Store } from "./store.ts";
 
-/** A copy-on-write layer over a state, which must not change meanwhile. `bytes` is what the layer adds. Locks cannot be changed here. */
+/**
+ * A copy-on-write layer over a state, which must not change meanwhile. `bytes` is what the layer adds. Locks cannot be
+ * changed here.
+ */
 export class LayeredStore extends Store {
   readonly clients;
   readonly kinds;

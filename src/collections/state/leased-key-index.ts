@@ -14,10 +14,11 @@ import type { StoredEntry } from "./stored-entry.ts";
 type OwnedState = Store & { readonly ownKeys: LeasedKeyIndex | undefined; readonly lapses: ExpiredLeases };
 
 /**
- * Tracks one client's leased keys for the process that is that client. It is a local index, not part of the replicated state.
+ * Tracks one client's leased keys for the process that is that client. It is a local index, not part of the replicated
+ * state.
  *
- * Keys that exist are only counted, because an index of them would take nearly as much memory as their entries. A key that lapsed is kept here, so that
- * the process writes it again. Any other write or delete of the key ends that.
+ * Keys that exist are only counted, because an index of them would take nearly as much memory as their entries. A key
+ * that lapsed is kept here, so that the process writes it again. Any other write or delete of the key ends that.
  */
 export class LeasedKeyIndex {
   readonly #client: number;
@@ -60,7 +61,11 @@ export class LeasedKeyIndex {
     return this.#lapsed.size > 0;
   }
 
-  /** Forgets the lapsed keys that were written under a lock which is no longer held. @returns the claims of the others, undefined for no lock */
+  /**
+   * Forgets the lapsed keys that were written under a lock which is no longer held.
+   *
+   * @returns the claims of the others, undefined for no lock
+   */
   keepHeld(isHeld: (claim: number) => boolean): ReadonlySet<number | undefined> {
     const claims = new Set<number | undefined>();
     for (const { collection, key, lease } of this.#lapsed.values()) {
@@ -70,7 +75,11 @@ export class LeasedKeyIndex {
     return claims;
   }
 
-  /** Operations that write again what has lapsed. @param claim - selects the keys that were written under this lock, instead of under none */
+  /**
+   * Operations that write again what has lapsed.
+   *
+   * @param claim - selects the keys that were written under this lock, instead of under none
+   */
   *again(state: Store, claim?: number): Generator<PutAgain> {
     for (const { collection, kind, key, value, lease } of this.#lapsed.values()) {
       // The name may belong to a collection of another kind by now.
@@ -108,7 +117,11 @@ export class LeasedKeyIndex {
     if (this.#isLeasedByClient(lifetime)) this.#addExpiredKey({ collection: name, kind, key, value, lease: lifetime });
   }
 
-  /** Called before an operation of any application takes effect. @param key - undefined: it may change all */
+  /**
+   * Called before an operation of any application takes effect.
+   *
+   * @param key - undefined: it may change all
+   */
   onWrite(operation: Operation, key: Key | undefined): void {
     const { collection } = operation;
     const isSuperseded = supersededBy(operation);
@@ -157,7 +170,10 @@ export class LeasedKeyIndex {
   }
 }
 
-/** False if a key that `state` neither has nor records as lapsed was certainly deleted since `former`, before or after its lease ran out. */
+/**
+ * False if a key that `state` neither has nor records as lapsed was certainly deleted since `former`, before or after
+ * its lease ran out.
+ */
 function mayHaveLapsedUnrecorded(
   { collection, key, lease }: LeasedKey,
   former: OwnedState,

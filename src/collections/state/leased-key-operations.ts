@@ -15,7 +15,10 @@ export interface EndKey extends Operation {
   readonly code: 32;
   readonly key: Key;
 }
-/** Restores a lapsed key unless it exists again. Code 34, since version 2, also requires that the lapse is still on record. */
+/**
+ * Restores a lapsed key unless it exists again. Code 34, since version 2, also requires that the lapse is still on
+ * record.
+ */
 export interface PutAgain extends Operation {
   readonly code: 33 | 34;
   readonly key: Key;
@@ -89,7 +92,10 @@ const again = operationType<PutAgain>({
   },
 });
 
-/** A write or a delete clears the record, so this cannot bring back a key or a value that was replaced while it was in flight. */
+/**
+ * A write or a delete clears the record, so this cannot bring back a key or a value that was replaced while it was in
+ * flight.
+ */
 const againIfLapsed = operationType<PutAgain>({
   ...again,
   code: 34,

@@ -15,7 +15,10 @@ export type Lifetime = { readonly dueMs: number } | WallDeadline | ClientLease;
 export interface ClientLease {
   readonly client: number;
   readonly leaseMs: number;
-  /** The client's claim to the lock under which the entry got this lifetime. 0 for several locks, which matches no claim. Since version 2. */
+  /**
+   * The client's claim to the lock under which the entry got this lifetime. 0 for several locks, which matches no
+   * claim. Since version 2.
+   */
   readonly claim?: number;
 }
 
@@ -89,7 +92,10 @@ export function expiresAtOf(lifetime: Lifetime | undefined): number {
   return lifetime !== undefined && "expiresAt" in lifetime ? lifetime.expiresAt : Number.POSITIVE_INFINITY;
 }
 
-/** The group's time at which the lifetime ends, as far as is known now. Infinity for a deadline, which that time never ends. */
+/**
+ * The group's time at which the lifetime ends, as far as is known now. Infinity for a deadline, which that time never
+ * ends.
+ */
 export function dueMsOf(lifetime: Lifetime, clients: Clients): number {
   if ("expiresAt" in lifetime) return Number.POSITIVE_INFINITY;
   return "dueMs" in lifetime ? lifetime.dueMs : clients.heardMs(lifetime.client) + lifetime.leaseMs;

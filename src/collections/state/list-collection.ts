@@ -40,11 +40,14 @@ export class ListCollection implements Collection {
   readonly name: string;
   readonly sequence: ChunkedArray<ListItem>;
   changedAt = 0;
-  /** The position at which the last item was inserted that `maxLength` has pushed out. Readers from an earlier position missed it. 0: none. */
+  /**
+   * The position at which the last item was inserted that `maxLength` has pushed out. Readers from an earlier position
+   * missed it. 0: none.
+   */
   droppedAt = 0;
   /**
-   * True if the items are in order of insertion, so a reader can use binary search. Only a local hint: a list that was restored from a snapshot may have a
-   * more accurate value.
+   * True if the items are in order of insertion, so a reader can use binary search. Only a local hint: a list that was
+   * restored from a snapshot may have a more accurate value.
    */
   isInOrder = true;
   /** By the name of the queue. A change replaces the map. */

@@ -8,7 +8,8 @@ import { operationType } from "./operation-type.ts";
 import type { Store } from "./store.ts";
 
 /**
- * The oldest items beyond `lengthMax` are evicted. 0 means no limit. It is part of the command, so that members with different settings agree.
+ * The oldest items beyond `lengthMax` are evicted. 0 means no limit. It is part of the command, so that members with
+ * different settings agree.
  */
 interface Bounded {
   readonly lengthMax: number;
@@ -118,7 +119,10 @@ const splice = operationType<ListSplice>({
 
 export const LIST_OPERATIONS = [push, take, splice];
 
-/** Removes items and inserts values in their place. The store is notified only afterwards, because it would drop an empty list. */
+/**
+ * Removes items and inserts values in their place. The store is notified only afterwards, because it would drop an
+ * empty list.
+ */
 function replace(
   store: Store,
   list: ListCollection,
@@ -148,7 +152,9 @@ export function dropOldest(store: Store, list: ListCollection, lengthMax: number
   }
 }
 
-/** Whether an operation may add items that `maxLength` cannot make room for, because a queue has not taken the old ones. */
+/**
+ * Whether an operation may add items that `maxLength` cannot make room for, because a queue has not taken the old ones.
+ */
 export function outrunsFollower(store: Store, operation: Operation, all: readonly Operation[]): boolean {
   if (operation.code !== push.code && operation.code !== splice.code) return false;
   const { collection, lengthMax, values } = operation as Push & Partial<Pick<ListSplice, "values">>;
@@ -156,7 +162,10 @@ export function outrunsFollower(store: Store, operation: Operation, all: readonl
   return list?.isKept === true && list.size - list.takenByAll + (values?.length ?? all.length) > lengthMax;
 }
 
-/** New values evict old ones, so a full list does not grow. Reads only as many old items as it takes to offset the new ones. */
+/**
+ * New values evict old ones, so a full list does not grow. Reads only as many old items as it takes to offset the new
+ * ones.
+ */
 function growthOf(store: Store, { collection, lengthMax }: Operation & Bounded, values: readonly string[]): number {
   let growth = 0;
   for (const value of values) growth += itemBytes(value);

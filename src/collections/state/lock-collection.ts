@@ -121,7 +121,11 @@ export class LockCollection implements Collection {
     this.#grantToWaiters(store, lock);
   }
 
-  /** Ends a claim, and grants the lock to the next one. @returns false if the claim had ended before */
+  /**
+   * Ends a claim, and grants the lock to the next one.
+   *
+   * @returns false if the claim had ended before
+   */
   remove(store: Store, key: Key, client: number, number: number): boolean {
     const claim = this.find(key, client, number);
     const lock = this.#locks.get(key);

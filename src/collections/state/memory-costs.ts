@@ -3,8 +3,9 @@ import type { CollectionFactory } from "./collection.ts";
 import type { Operation } from "./command-types.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 
-// What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state machine. Those of version 2 were
-// measured on Node 20, and test/features/collections/heap-kit.ts compares them with the heap.
+// What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state
+// machine. Those of version 2 were measured on Node 20, and test/features/collections/heap-kit.ts compares them with
+// the heap.
 
 /** An entry costs the same with and without a lifetime, so that `touch` never needs room. */
 export const ENTRY_BYTES = 170;

@@ -7,7 +7,10 @@ import { addedBytesMax } from "./memory-costs.ts";
 import type { Store } from "./store.ts";
 import type { OperationTypes } from "./write-codec.ts";
 
-/** True if the operations together add nothing to the memory, or at most `freeBytes`, which is negative in an overfull group. */
+/**
+ * True if the operations together add nothing to the memory, or at most `freeBytes`, which is negative in an overfull
+ * group.
+ */
 export function fits(
   store: Store,
   types: OperationTypes,
@@ -46,7 +49,9 @@ function growthOnTrial(store: Store, types: OperationTypes, operations: readonly
   return trial.bytes + ofLocks;
 }
 
-/** Version 1 compares each operation with the state before the command. Of several writes to one key the largest counts. */
+/**
+ * Version 1 compares each operation with the state before the command. Of several writes to one key the largest counts.
+ */
 function fitsInVersion1(
   store: Store,
   types: OperationTypes,

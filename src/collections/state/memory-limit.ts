@@ -8,8 +8,8 @@ export interface MemoryLimit {
 }
 
 /**
- * True if the member may hold so much. It accepts whatever the group accepted under a bound no higher than its own, even if that exceeds the bound:
- * version 1 lets `touch` overfill a group, and version 2 counts more for the same data.
+ * True if the member may hold so much. It accepts whatever the group accepted under a bound no higher than its own,
+ * even if that exceeds the bound: version 1 lets `touch` overfill a group, and version 2 counts more for the same data.
  */
 export function hasRoom({ bytesMax }: MemoryLimit, groupBytesMax: number, bytes: number): boolean {
   return bytes <= bytesMax || groupBytesMax <= bytesMax;

@@ -9,8 +9,8 @@ export const FEW_KEYS = 4_096;
 const MANY_SHARE = 1 / 32;
 
 /**
- * The keys that start with `prefix`: in ascending order if they are few, and otherwise in order of insertion. That depends only on the entries, which
- * matters because members differ in what they have sorted.
+ * The keys that start with `prefix`: in ascending order if they are few, and otherwise in order of insertion. That
+ * depends only on the entries, which matters because members differ in what they have sorted.
  */
 export function keysWithPrefix(collection: KeyedCollection, prefix: string): readonly Key[] {
   const { entries, original } = collection;

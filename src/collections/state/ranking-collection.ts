@@ -16,7 +16,10 @@ export interface RankedItem {
   readonly priority: number;
   /** The position at which it was last written. */
   readonly position: number;
-  /** Breaks ties between equal priorities: lower arrived first. The numbers may differ between members, but their order does not. */
+  /**
+   * Breaks ties between equal priorities: lower arrived first. The numbers may differ between members, but their order
+   * does not.
+   */
   readonly arrival: number;
 }
 

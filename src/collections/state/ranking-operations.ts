@@ -22,8 +22,8 @@ const CODE = { rank: 20, rerank: 21, unrank: 22, unrankRange: 23, takeRanked: 24
 export type RankedAnswer = readonly [key: Key, value: string, priority: number];
 
 /**
- * Sets a key, and evicts the lowest items beyond `sizeMax` (0 means no limit). The limit is part of the command, so that members with different settings
- * agree. The answer is the last evicted item.
+ * Sets a key, and evicts the lowest items beyond `sizeMax` (0 means no limit). The limit is part of the command, so
+ * that members with different settings agree. The answer is the last evicted item.
  */
 export interface Rank extends Operation {
   readonly code: typeof CODE.rank;
@@ -55,7 +55,10 @@ export interface TakeRanked extends Operation {
   readonly code: typeof CODE.takeRanked;
   readonly isLowest: boolean;
 }
-/** Adds to a priority, which is 0 if the key is absent, and then evicts like `Rank`. The answer is the sum. Since version 4. */
+/**
+ * Adds to a priority, which is 0 if the key is absent, and then evicts like `Rank`. The answer is the sum. Since
+ * version 4.
+ */
 export interface AddToPriority extends Operation {
   readonly code: typeof CODE.addToPriority;
   readonly key: Key;

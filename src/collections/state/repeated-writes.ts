@@ -1,12 +1,15 @@
-// Consecutive unconditional writes of one process differ only in their call numbers and operations. This file encodes and applies the rest once for all
-// of them. The bytes are those of `writeCodec`, and the effects those of `CollectionsState.apply`.
+// Consecutive unconditional writes of one process differ only in their call numbers and operations. This file encodes
+// and applies the rest once for all of them. The bytes are those of `writeCodec`, and the effects those of
+// `CollectionsState.apply`.
 import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import type { Operation, Write, WriteAnswer } from "./command-types.ts";
 import type { KeyOperation } from "./keyed-operations.ts";
 import type { CollectionsState } from "./state.ts";
 import { type OperationTypes, readOperation, skipTiming, writeOperationHead, writeTiming } from "./write-codec.ts";
 
-/** What follows the timing in a command that may be repeated: no doubtful calls, no preconditions, and one operation. */
+/**
+ * What follows the timing in a command that may be repeated: no doubtful calls, no preconditions, and one operation.
+ */
 const COUNTS = "\x00\x00\x01";
 
 /** The first attempt of a write with one operation and no preconditions. */

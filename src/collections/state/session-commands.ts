@@ -1,4 +1,5 @@
-// Any gateway may send a remote client's call, any number of times. These rules apply it once. See docs/internals/gateway.md.
+// Any gateway may send a remote client's call, any number of times. These rules apply it once. See
+// docs/internals/gateway.md.
 import { LIMITS, Rejection } from "../../env/index.ts";
 import type { KeptOutcome } from "./call-results.ts";
 import type { Client } from "./clients.ts";
@@ -87,7 +88,11 @@ function outcomeOf(
   }
 }
 
-/** Removed items exist only in the answer, so the call is rejected unless that can be kept and sent. @throws Rejection */
+/**
+ * Removed items exist only in the answer, so the call is rejected unless that can be kept and sent.
+ *
+ * @throws Rejection
+ */
 export function checkAnswerFits(
   store: Store,
   types: OperationTypes,

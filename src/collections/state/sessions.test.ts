@@ -4,7 +4,9 @@ import { CollectionsState, OPERATION_TYPES, type Operation, pushItem, releaseLoc
 
 const MiB = 1_048_576;
 const MEMBER = 1;
-/** A session that has taken this item costs exactly 1 MiB. All items share the string, so the tests need little memory. */
+/**
+ * A session that has taken this item costs exactly 1 MiB. All items share the string, so the tests need little memory.
+ */
 const ITEM = "x".repeat(MiB - 900 - 96);
 const TAKE = takeItem("list", true);
 const RELEASE = releaseLock("locks", "door", 1);

@@ -13,7 +13,10 @@ export const SESSION = {
   answerBytesMax: 4 * 1_048_576,
 } as const;
 
-/** The memory of all sessions, in steps: new sessions cannot stop existing ones, and those cannot stop the release of a lock. */
+/**
+ * The memory of all sessions, in steps: new sessions cannot stop existing ones, and those cannot stop the release of a
+ * lock.
+ */
 export const SESSIONS_BYTES_MAX = { new: 60 * 1_048_576, write: 63 * 1_048_576, urgent: 64 * 1_048_576 } as const;
 
 /** What the group knows about a client that reaches it through gateways. Since version 3. */
@@ -26,7 +29,10 @@ export interface RemoteSession {
   answerBytes: number;
 }
 
-/** The sessions of remote clients, by client ID. Their answers are never dropped for room, so they are counted apart from those of members. */
+/**
+ * The sessions of remote clients, by client ID. Their answers are never dropped for room, so they are counted apart
+ * from those of members.
+ */
 export class Sessions {
   readonly #sessions = new Map<number, RemoteSession>();
   #bytes = 0;

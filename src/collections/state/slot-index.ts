@@ -9,8 +9,9 @@ const CELLS_MIN = 8;
 export const NO_SLOT = -1;
 
 /**
- * Finds an item's slot by the hash of its key. It is split into many hash tables that grow and shrink separately, so no change rehashes more than a
- * small part of the keys. A table uses linear probing, and each of its cells is two integers: a hash and a slot.
+ * Finds an item's slot by the hash of its key. It is split into many hash tables that grow and shrink separately, so no
+ * change rehashes more than a small part of the keys. A table uses linear probing, and each of its cells is two
+ * integers: a hash and a slot.
  */
 export class SlotIndex {
   readonly #tables: Int32Array[] = Array.from({ length: TABLES }, () => emptyTable(CELLS_MIN));

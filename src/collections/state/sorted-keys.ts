@@ -6,7 +6,9 @@ const SAMPLES = 16;
 /** The parts of a split, besides those that are named by a character's code. */
 const PART = { below: -2, stem: -1, above: 0x10000 } as const;
 
-/** Numbers come first, then bigints, then strings. Cursors pass between nodes, so this order is part of the protocol. */
+/**
+ * Numbers come first, then bigints, then strings. Cursors pass between nodes, so this order is part of the protocol.
+ */
 export function isKeyBefore(one: Key, other: Key): boolean {
   return typeof one === typeof other ? one < other : typeof one === "number" || typeof other === "string";
 }
@@ -22,8 +24,9 @@ interface Bucket {
 /**
  * The keys of a collection in ascending order. Not part of the replicated state.
  *
- * Sorting a million keys would block for seconds. So they start in one bucket, and a bucket is split, like in a radix sort, only once a call needs it.
- * The first call therefore costs about two visits of all keys, and all calls together a few more.
+ * Sorting a million keys would block for seconds. So they start in one bucket, and a bucket is split, like in a radix
+ * sort, only once a call needs it. The first call therefore costs about two visits of all keys, and all calls together
+ * a few more.
  */
 export class SortedKeys {
   readonly #all: () => Iterable<Key>;
@@ -31,13 +34,20 @@ export class SortedKeys {
   /** The keys that are in no bucket yet. */
   #unsorted: Iterator<Key> | undefined;
 
-  /** @param all - as with a `Map`, its result must visit the keys that are added meanwhile, and skip those that are deleted */
+  /**
+   * @param all - as with a `Map`, its result must visit the keys that are added meanwhile, and skip those that are
+   * deleted
+   */
   constructor(all: () => Iterable<Key>) {
     this.#all = all;
     this.#unsorted = all()[Symbol.iterator]();
   }
 
-  /** Does a part of the work in advance, for a caller that can wait. @returns true once nothing is left */
+  /**
+   * Does a part of the work in advance, for a caller that can wait.
+   *
+   * @returns true once nothing is left
+   */
   sort(count: number): boolean {
     for (let left = count; left > 0 && this.#unsorted !== undefined; left--) {
       const { done, value } = this.#unsorted.next();

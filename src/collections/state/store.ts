@@ -63,16 +63,23 @@ export function refuse(reason: Refusal, data?: unknown): never {
 }
 
 /**
- * The collections of a group, as operations see them: the applied state (`CollectionsState`), or what a transaction has made of it so far (`TransactionDraft`).
+ * The collections of a group, as operations see them: the applied state (`CollectionsState`), or what a transaction has
+ * made of it so far (`TransactionDraft`).
  */
 export abstract class Store {
   readonly #collections = new Map<string, Collection>();
-  /** The collection that was found last. The steps of a command look up the same one repeatedly, and the next command often does too. */
+  /**
+   * The collection that was found last. The steps of a command look up the same one repeatedly, and the next command
+   * often does too.
+   */
   #latest: Collection | undefined;
   abstract readonly clients: Clients;
   /** The registry. This file cannot import it, because its operations depend on `Store`. */
   abstract readonly kinds: Readonly<Record<Kind, CollectionFactory>>;
-  /** The memory that the collections take, as `version` counts it. It depends only on their contents, so it is equal on all members. */
+  /**
+   * The memory that the collections take, as `version` counts it. It depends only on their contents, so it is equal on
+   * all members.
+   */
   bytes = 0;
   /** Calls that wait for a lock. */
   lockWaiters = 0;
@@ -80,7 +87,10 @@ export abstract class Store {
   finishedJobBytes = 0;
   /** The position of the command that is being applied. */
   position = 0;
-  /** The version that the group had agreed on at the command being applied. `apply` must match 0.2.0 at version 1, and 0.3.0 at version 2. */
+  /**
+   * The version that the group had agreed on at the command being applied. `apply` must match 0.2.0 at version 1, and
+   * 0.3.0 at version 2.
+   */
   version = 1;
   /** The group's time. */
   timeMs = 0;
@@ -177,7 +187,10 @@ export abstract class Store {
     change: { before?: object | undefined; after?: object | undefined; isExpired?: boolean; index?: number },
   ): void;
 
-  /** Makes room for an entry that a cache has just written. A trial evicts nothing, so it never underestimates the memory. */
+  /**
+   * Makes room for an entry that a cache has just written. A trial evicts nothing, so it never underestimates the
+   * memory.
+   */
   evictFor(_put: { readonly collection: string; readonly key: Key; readonly budgetBytes: number }): void {}
 
   /** Called when an increment has evicted its own key. */
@@ -189,7 +202,11 @@ export abstract class Store {
   /** Called when an entry that had `expiresAt` got a new lifetime and kept its value. */
   onRenewed(_collection: Collection, _entry: object): void {}
 
-  /** Called when something got a lifetime. @param subject - what is due then. See `ExpirySchedule` */
+  /**
+   * Called when something got a lifetime.
+   *
+   * @param subject - what is due then. See `ExpirySchedule`
+   */
   abstract onTimed(collection: string, key: Key, subject: object): void;
   /** Called when a subject of `onTimed` is gone. */
   abstract onUntimed(collection: string, subject: object): void;

@@ -4,7 +4,10 @@ import type { Lifetime } from "./lifetime-codec.ts";
 /** An immutable entry. */
 export interface StoredEntry {
   readonly key: Key;
-  /** The encoded value, one character per byte. A string uses less memory than a byte array, and much less than the decoded value. */
+  /**
+   * The encoded value, one character per byte. A string uses less memory than a byte array, and much less than the
+   * decoded value.
+   */
   readonly value: string;
   /** The position at which the value was written. */
   readonly position: number;

@@ -5,7 +5,10 @@ export interface Timed {
   /** Empty for a client. */
   readonly collection: string;
   readonly key: Key;
-  /** The lifetime of an entry, the holder of a lock, or the client. It must be small, because it may stay here for a long time. */
+  /**
+   * The lifetime of an entry, the holder of a lock, or the client. It must be small, because it may stay here for a
+   * long time.
+   */
   readonly subject: object;
 }
 
@@ -23,8 +26,8 @@ interface Columns {
 }
 
 /**
- * A binary heap of `Timed` items: the earliest first, and those of one time in order of arrival. Every entry with a lifetime has an item here, so they
- * are stored in columns, which take half the memory of an `EventQueue`.
+ * A binary heap of `Timed` items: the earliest first, and those of one time in order of arrival. Every entry with a
+ * lifetime has an item here, so they are stored in columns, which take half the memory of an `EventQueue`.
  */
 export class TimedQueue {
   readonly #pages: Columns[] = [];

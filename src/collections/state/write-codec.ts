@@ -56,7 +56,10 @@ export class OperationTypes {
     );
   }
 
-  /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
+  /**
+   * True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without
+   * operations is a renewal.
+   */
   isUrgent({ preconditions, operations }: Pick<Write, "preconditions" | "operations">): boolean {
     return preconditions.length === 0 && operations.every((one) => this.of(one).urgency !== "normal");
   }
@@ -140,7 +143,11 @@ function isSameSession(one: Write["session"], other: Write["session"]): boolean 
   return hasSameFlags && one?.hash === other?.hash && one?.notAfterMs === other?.notAfterMs;
 }
 
-/** Skips what `writeTiming` wrote, in a command that is known to be valid. @returns false for the command of a session, which is not skipped */
+/**
+ * Skips what `writeTiming` wrote, in a command that is known to be valid.
+ *
+ * @returns false for the command of a session, which is not skipped
+ */
 export function skipTiming(reader: ByteReader): boolean {
   const flags = reader.u8();
   if ((flags & FLAG.waits) !== 0) reader.varint();
@@ -194,7 +201,9 @@ function readHash(reader: ByteReader): string {
 
 const NOTHING: readonly never[] = [];
 
-/** Nearly all lists have one item or none. An array that grows from nothing would allocate 17 slots for its first item. */
+/**
+ * Nearly all lists have one item or none. An array that grows from nothing would allocate 17 slots for its first item.
+ */
 function readList<T, C>(
   reader: ByteReader,
   max: number,
@@ -222,7 +231,10 @@ export function readOperation(reader: ByteReader, types: OperationTypes): Operat
   return type.read(reader, { code, kind, collection: readName(reader) });
 }
 
-/** The collection of the last operation, which is nearly always that of the next one. It is ASCII, so its bytes are its characters. */
+/**
+ * The collection of the last operation, which is nearly always that of the next one. It is ASCII, so its bytes are its
+ * characters.
+ */
 let latestName = "";
 
 function readName(reader: ByteReader): string {

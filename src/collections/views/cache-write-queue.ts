@@ -7,7 +7,11 @@ const IN_FLIGHT = { count: LIMITS.windowEntriesMax / 4, bytes: LIMITS.windowByte
 
 export type ItemOutcome = PromiseSettledResult<boolean>;
 
-/** Sends the items from `from` up to `to`, and returns an outcome for each. It never rejects. @param timeoutMs - undefined for the default */
+/**
+ * Sends the items from `from` up to `to`, and returns an outcome for each. It never rejects.
+ *
+ * @param timeoutMs - undefined for the default
+ */
 type Send = (from: number, to: number, timeoutMs: number | undefined) => Promise<ItemOutcome[]>;
 
 type Defaults = Pick<Access, "timeoutMs" | "timeoutStartUs">;
@@ -35,7 +39,9 @@ export class CacheWriteQueue {
   readonly #calls = new Set<Call>();
   readonly #queued = { count: 0, bytes: 0 };
   readonly #inFlight = { count: 0, bytes: 0 };
-  /** When a write last succeeded. A call's timeout restarts then, so that a long queue does not time out while it moves. */
+  /**
+   * When a write last succeeded. A call's timeout restarts then, so that a long queue does not time out while it moves.
+   */
   #progressUs = 0;
 
   /** @param bytesMax - a further limit on the bytes in flight */
@@ -44,7 +50,11 @@ export class CacheWriteQueue {
     this.#bytesMax = bytesMax;
   }
 
-  /** Accepts a call of any size, unless the queue is full already. @throws `bad-option`, `overloaded` */
+  /**
+   * Accepts a call of any size, unless the queue is full already.
+   *
+   * @throws `bad-option`, `overloaded`
+   */
   add(sizes: readonly number[], ownMs: number | undefined, defaults: Defaults, send: Send): Promise<ItemOutcome[]> {
     return new Promise((resolve) => {
       const timeoutMs = checkTimeout(ownMs ?? defaults.timeoutMs);

@@ -59,8 +59,9 @@ export interface Cell<Value, In = Value> {
     options?: WriteOptions & Lifetime,
   ): Written<Result>;
   /**
-   * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the same cases as a map's changes. The
-   * subscription's `isAfterGap` is true if that happened just before the latest value.
+   * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the
+   * same cases as a map's changes. The subscription's `isAfterGap` is true if that happened just before the latest
+   * value.
    */
   watch(options?: Wait): Subscription<Value | undefined> & { readonly isAfterGap: boolean };
 }

@@ -7,7 +7,10 @@ import { syncedAt } from "./synced.ts";
 /** The approximate memory of a queued change, besides its key and value. */
 const CHANGE_BYTES = 200;
 
-/** One key that was written or deleted. `before` is the deleted entry: undefined for a write, or if it was dropped to save memory. */
+/**
+ * One key that was written or deleted. `before` is the deleted entry: undefined for a write, or if it was dropped to
+ * save memory.
+ */
 export interface EntryChange {
   readonly key: Key;
   readonly position: number;
@@ -30,8 +33,9 @@ export type GapMark = { readonly isAfterGap?: true };
 /**
  * Buffers a map's changes for one watcher, so that it reaches the current state however slowly it reads.
  *
- * The reader gets every change while the queue is within `LIMITS.watchBytesMax`. Beyond that only the last change of each key is kept, until the
- * reader has caught up. Memory is then bounded by the number of keys that the map has or the reader knows, plus that many bytes of deletions.
+ * The reader gets every change while the queue is within `LIMITS.watchBytesMax`. Beyond that only the last change of
+ * each key is kept, until the reader has caught up. Memory is then bounded by the number of keys that the map has or
+ * the reader knows, plus that many bytes of deletions.
  */
 export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
   readonly #where: (key: Key) => boolean;
@@ -46,11 +50,17 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
   #bytes = 0;
   /** Changes were lost, and no event is marked for it yet. */
   #hasGap = false;
-  /** The keys that `begin` skipped as expired. Such an entry can still be renewed, if this replica lags or its clock is ahead. */
+  /**
+   * The keys that `begin` skipped as expired. Such an entry can still be renewed, if this replica lags or its clock is
+   * ahead.
+   */
   readonly #skipped = new Set<Key>();
   #isLive: (entry: StoredEntry) => boolean = () => true;
   #initial: Iterator<StoredEntry, undefined> | undefined;
-  /** Set until the reader has got `synced`. `ahead` counts the changes that precede it, and is infinite once they are merged with later ones. */
+  /**
+   * Set until the reader has got `synced`. `ahead` counts the changes that precede it, and is infinite once they are
+   * merged with later ones.
+   */
   #synced: { ahead: number; position: number } | undefined;
 
   constructor(where: (key: Key) => boolean, eventOf: (change: EntryChange, mark: GapMark | undefined) => T) {
@@ -67,13 +77,18 @@ export class EntryChangeBuffer<T> implements ChangeBuffer<T> {
     }
   }
 
-  /** Like `begin`, but in order of insertion and without a copy. The reader must call `addInitial` for all of them before any `add`. */
+  /**
+   * Like `begin`, but in order of insertion and without a copy. The reader must call `addInitial` for all of them
+   * before any `add`.
+   */
   beginLazily(collection: Collection | undefined, isLive: (entry: StoredEntry) => boolean): void {
     this.#isLive = isLive;
     this.#initial = (collection as KeyedCollection | undefined)?.items()[Symbol.iterator]();
   }
 
-  /** Queues a `synced` event. `T` omits it, because only the public overload of `watch` that has the option shows it. */
+  /**
+   * Queues a `synced` event. `T` omits it, because only the public overload of `watch` that has the option shows it.
+   */
   markSynced(now: Collection | undefined): void {
     this.#synced = { ahead: this.#waiting.length, position: now?.changedAt ?? 0 };
   }
@@ -232,7 +247,11 @@ function bytesOf({ key, before, after }: EntryChange): number {
   return changeBytes(key, (after ?? before)?.value ?? "");
 }
 
-/** What a queued change counts toward `LIMITS.watchBytesMax`. @param value - encoded */
+/**
+ * What a queued change counts toward `LIMITS.watchBytesMax`.
+ *
+ * @param value - encoded
+ */
 export function changeBytes(key: Key, value: string): number {
   return CHANGE_BYTES + keySize(key) + value.length;
 }

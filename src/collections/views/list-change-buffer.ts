@@ -27,10 +27,12 @@ interface Backlog {
 /**
  * The changes of a list for one reader: first the backlog, then each change.
  *
- * A list is its own history. If the queue overflows, it is dropped and the reader catches up from the current list. Memory is therefore bounded, and the
- * reader gets every item that still exists. It gets a `reset` if a deletion was dropped, if an item that it never saw is gone, or if items repeat.
+ * A list is its own history. If the queue overflows, it is dropped and the reader catches up from the current list.
+ * Memory is therefore bounded, and the reader gets every item that still exists. It gets a `reset` if a deletion was
+ * dropped, if an item that it never saw is gone, or if items repeat.
  *
- * An event's position is where a reader can resume. So if a command inserts several items, all but the last have the preceding position.
+ * An event's position is where a reader can resume. So if a command inserts several items, all but the last have the
+ * preceding position.
  */
 export class ListChangeBuffer<V> implements ChangeBuffer<ListChange<V> | Reset> {
   readonly resumable: Resumable;
@@ -144,7 +146,8 @@ export class ListChangeBuffer<V> implements ChangeBuffer<ListChange<V> | Reset> 
     if (now !== undefined) this.#startBacklog(now as ListCollection);
     if (reset === undefined) return;
     this.#isReset = true;
-    // If no item of the earlier history follows, the reset gets a position of this one, so a reader that stores it is not reset again.
+    // If no item of the earlier history follows, the reset gets a position of this one, so a reader that stores it is
+    // not reset again.
     const backlog = this.#backlog;
     const isOldNext = backlog?.next !== undefined && (!backlog.isInOrder || backlog.next.item.position <= reset.start);
     if (!isOldNext) this.#reported = Math.max(this.#reported, reset.start);

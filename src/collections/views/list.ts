@@ -44,8 +44,8 @@ import { firstOf, showContents } from "./show.ts";
 /**
  * An item that was inserted into a list or deleted from it. `index` is its index at that moment.
  *
- * Store `position` to resume later with `watch({ since: position })`. If one command inserts several items, only the last has the command's position and the
- * others have the preceding one, so resuming never skips an item.
+ * Store `position` to resume later with `watch({ since: position })`. If one command inserts several items, only the
+ * last has the command's position and the others have the preceding one, so resuming never skips an item.
  */
 export type ListChange<Value> = {
   readonly type: "insert" | "delete";
@@ -55,14 +55,16 @@ export type ListChange<Value> = {
 };
 
 /**
- * A list that is replicated to every member. Reads return copies, which you may modify. Iteration sees the list as it was when the loop started.
+ * A list that is replicated to every member. Reads return copies, which you may modify. Iteration sees the list as it
+ * was when the loop started.
  *
- * When an in-memory group starts from scratch, its positions restart at 1. Calls in progress notice that, but a stored position can later match an
- * unrelated write, in `since` and in `ifPosition`.
+ * When an in-memory group starts from scratch, its positions restart at 1. Calls in progress notice that, but a stored
+ * position can later match an unrelated write, in `since` and in `ifPosition`.
  */
 export interface ReplicatedList<Value, In = Value> extends Iterable<Value> {
   /**
-   * The number of values. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
+   * The number of values. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client
+   * reads strongly by default.
    */
   readonly length: number;
   /**
@@ -73,7 +75,10 @@ export interface ReplicatedList<Value, In = Value> extends Iterable<Value> {
    * @throws `not-ready` on a member that has not been online yet
    */
   at(index: number): Value | undefined;
-  /** The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent writes can shift the indexes. */
+  /**
+   * The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent
+   * writes can shift the indexes.
+   */
   readonly changedAt: number;
   /** Appends a value. The result is the new length. */
   push(value: In, options?: LeaseOptions): Written<number>;
@@ -113,8 +118,9 @@ export interface ReplicatedList<Value, In = Value> extends Iterable<Value> {
    * or an in-memory group restarted. The items inserted after its position follow, then further changes. An empty list
    * keeps no history, so you get no `reset` if it was emptied and is still empty.
    *
-   * @param options.since - resumes a watch, even after a restart: first yields the items that were inserted after this position and are still in the
-   * list. If this member has not reached the position yet, the watch waits. If the group has been restored or recovered since, it yields a `reset`
+   * @param options.since - resumes a watch, even after a restart: first yields the items that were inserted after this
+   * position and are still in the list. If this member has not reached the position yet, the watch waits. If the group
+   * has been restored or recovered since, it yields a `reset`
    */
   watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<Value> | Reset>;
 }
@@ -293,7 +299,11 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 }
 
-/** Normalizes an index as arrays do: drops the fraction and treats infinities as very large numbers. @throws `bad-option` */
+/**
+ * Normalizes an index as arrays do: drops the fraction and treats infinities as very large numbers.
+ *
+ * @throws `bad-option`
+ */
 function wholeIndex(option: string, index: number): number {
   if (typeof index !== "number" || Number.isNaN(index)) {
     throw badOption(option, `must be a number, got ${kindOf(index)}`);

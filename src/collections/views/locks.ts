@@ -28,7 +28,8 @@ import { firstOf, showContents } from "./show.ts";
 /**
  * Distributed locks, one per key. A lock is created when it is acquired, and leaves no state behind after its release.
  *
- * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks, which is logged after a minute.
+ * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks, which
+ * is logged after a minute.
  */
 export interface Locks<Key> {
   /**
@@ -44,8 +45,8 @@ export interface Locks<Key> {
    * await using lease = await locks.acquire("restock", { timeoutMs: 5_000 }); // released at the end of the block
    * await stock.set("tea", 100, { lease });
    *
-   * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how
-   *   long your work may take. Default: 15,000. Minimum: 5,000
+   * @param options.leaseMs - how long other callers have to wait if this process dies. The lease is renewed
+   * automatically, so it does not limit how long your work may take. Default: 15,000. Minimum: 5,000
    * @throws `timeout`, or the reason of `signal`. The request is then withdrawn, so it does not block other callers
    */
   acquire(key: Key, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease>;

@@ -33,11 +33,12 @@ export type MapEntry<Value> = {
 };
 
 /**
- * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was
- * dropped. `isAfterGap` marks the first event after changes were merged or dropped.
+ * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so
+ * far behind that the value was dropped. `isAfterGap` marks the first event after changes were merged or dropped.
  *
- * Toward a watcher's 32 MiB, each change counts as its key and value plus 200 bytes. After a gap, a `delete` can be for a key that the watcher never
- * saw. Beyond 32 MiB of waiting deletions, further ones have no `value`. After a snapshot, `isExpired` is false.
+ * Toward a watcher's 32 MiB, each change counts as its key and value plus 200 bytes. After a gap, a `delete` can be for
+ * a key that the watcher never saw. Beyond 32 MiB of waiting deletions, further ones have no `value`. After a snapshot,
+ * `isExpired` is false.
  */
 export type MapChange<Key, Value> = Readonly<
   { key: Key; value: Value; position: number; isAfterGap?: true } & (
@@ -53,7 +54,8 @@ export type MapChange<Key, Value> = Readonly<
  */
 export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, Value> {
   /**
-   * The number of entries. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default.
+   * The number of entries. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A
+   * client reads strongly by default.
    */
   readonly size: number;
   /**
@@ -120,8 +122,8 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
    * Writes entries in order and in batches, so the source may be endless. It is not atomic: for that, use a
    * `transaction`.
    *
-   * A batch has up to 4,096 items or 256 KiB. If the call fails after a batch was applied, the error's `outcome` is `"unknown"`, and
-   * `details.applied` is the number of items that are known to be written.
+   * A batch has up to 4,096 items or 256 KiB. If the call fails after a batch was applied, the error's `outcome` is
+   * `"unknown"`, and `details.applied` is the number of items that are known to be written.
    */
   setMany(
     entries: Iterable<readonly [Key, In]> | AsyncIterable<readonly [Key, In]>,
@@ -164,7 +166,8 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
    * Adds `by` to the number at `key` atomically, with no retries however many callers compete. The result is the sum,
    * or `NaN` if a condition fails. An absent key counts as 0, and a lifetime applies only when the key is created.
    *
-   * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a strict limit.
+   * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a
+   * strict limit.
    *
    * @example
    * const { result: total } = await stock.increment("tea", 10);
@@ -186,8 +189,9 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
   /** Like a plain `watch`, and marks the end of the initial entries. */
   watch(options: WatchOptions<Key> & PrefixOption & SyncedOption): Subscription<MapChange<Key, Value> | Synced>;
   /**
-   * Subscribes to changes of the map. Yields only later changes, unless you pass `initial: true`. Applying them in order always yields the current
-   * state. A watcher that falls far behind may skip changes, and its next event then has `isAfterGap`.
+   * Subscribes to changes of the map. Yields only later changes, unless you pass `initial: true`. Applying them in
+   * order always yields the current state. A watcher that falls far behind may skip changes, and its next event then
+   * has `isAfterGap`.
    *
    * @example
    * for await (const change of stock.watch({ initial: true })) console.log(change.type, change.key);
@@ -196,8 +200,8 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
 }
 
 /**
- * Defines a replicated map. Reads come from local memory, and writes resolve once a majority has them. Pass the key and value types as type
- * arguments, or let TypeScript infer them from `keys` and `schema`.
+ * Defines a replicated map. Reads come from local memory, and writes resolve once a majority has them. Pass the key and
+ * value types as type arguments, or let TypeScript infer them from `keys` and `schema`.
  *
  * @example
  * const stock = shop.collection(defineMap<string, number>("stock"));

@@ -16,8 +16,9 @@ export interface RankingChange {
 /**
  * Buffers a priority queue's changes for one watcher.
  *
- * Unlike a map's, they cannot be merged by key, because the order of equal priorities depends on every change. So a watcher that is more than
- * `LIMITS.watchBytesMax` behind, or whose node loads a snapshot, gets a reset and then all items in order.
+ * Unlike a map's, they cannot be merged by key, because the order of equal priorities depends on every change. So a
+ * watcher that is more than `LIMITS.watchBytesMax` behind, or whose node loads a snapshot, gets a reset and then all
+ * items in order.
  */
 export class RankingChangeBuffer<T> implements ChangeBuffer<T | Reset> {
   readonly #where: (key: Key) => boolean;

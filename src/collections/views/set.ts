@@ -22,14 +22,23 @@ import type { ScanOptions, SetPage } from "./scan.ts";
 import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
 
-/** A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or dropped. */
+/**
+ * A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or
+ * dropped.
+ */
 export type SetChange<Key> = Readonly<
   { key: Key; position: number; isAfterGap?: true } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
 >;
 
-/** A set that is replicated to every member and iterates in insertion order. You can pass it to native `Set` methods such as `isSubsetOf`. */
+/**
+ * A set that is replicated to every member and iterates in insertion order. You can pass it to native `Set` methods
+ * such as `isSubsetOf`.
+ */
 export interface ReplicatedSet<Key> extends Iterable<Key> {
-  /** The number of keys. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client reads strongly by default. */
+  /**
+   * The number of keys. Can be stale on a member, even on the leader, unless you await `group.sync()` first. A client
+   * reads strongly by default.
+   */
   readonly size: number;
   /**
    * Returns whether the key exists. Can be stale on a member, even on the leader, unless you await `group.sync()`

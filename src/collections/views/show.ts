@@ -4,8 +4,8 @@ import type { Access } from "../member/access-types.ts";
 const SHOWN_MAX = 10;
 
 /**
- * Sets what `console.log` shows of a collection, which would otherwise look empty. Unlike `showAs`, it leaves `JSON.stringify` alone, so that the
- * values do not reach a structured log.
+ * Sets what `console.log` shows of a collection, which would otherwise look empty. Unlike `showAs`, it leaves
+ * `JSON.stringify` alone, so that the values do not reach a structured log.
  */
 export function showContents(view: object, access: Access, facts: () => object): void {
   if (access.isDraft === true) return;

@@ -47,14 +47,15 @@ interface PendingPeer {
  *
  * 1. The acceptor's hello announces that it validates peers.
  * 2. The dialer sends its entry.
- * 3. The acceptor pauses the link until it has a verdict. If that takes too long, it asks the dialer to retry, and keeps the verdict for the next
- *    dial.
- * 4. The acceptor sends its entry, which the dialer validates in the same way. Only then does a bootstrap address count as reached, so a rejected
- *    node with `expect: 1` does not form a group.
+ * 3. The acceptor pauses the link until it has a verdict. If that takes too long, it asks the dialer to retry, and
+ *    keeps the verdict for the next dial.
+ * 4. The acceptor sends its entry, which the dialer validates in the same way. Only then does a bootstrap address count
+ *    as reached, so a rejected node with `expect: 1` does not form a group.
  *
- * Without a secret, anyone could answer a dial, so both sides first exchange only their tickets, and reveal their entries once those are valid. A
- * node whose own rule needs more than tickets sends its entry instead. A dialer is therefore locked out while only the acceptor has a `where` that
- * needs attributes, or if a validator that needs them takes over 2 s.
+ * Without a secret, anyone could answer a dial, so both sides first exchange only their tickets, and reveal their
+ * entries once those are valid. A node whose own rule needs more than tickets sends its entry instead. A dialer is
+ * therefore locked out while only the acceptor has a `where` that needs attributes, or if a validator that needs them
+ * takes over 2 s.
  */
 export class AdmissionGate {
   readonly #init: AdmissionGateInit;
@@ -67,7 +68,8 @@ export class AdmissionGate {
   }
 
   /**
-   * Holds a link; call it in the tick in which the link came up. Resolves when the link has passed, and the caller must then `start` it in the same tick.
+   * Holds a link; call it in the tick in which the link came up. Resolves when the link has passed, and the caller must
+   * then `start` it in the same tick.
    *
    * @throws LinkRefused
    */
@@ -103,7 +105,10 @@ export class AdmissionGate {
     });
   }
 
-  /** Starts a link, held or not. Returns a function that delivers the buffered frames; call it once the link is a neighbour. */
+  /**
+   * Starts a link, held or not. Returns a function that delivers the buffered frames; call it once the link is a
+   * neighbour.
+   */
   start(link: Link, handlers: LinkHandlers): () => void {
     const pendingPeer = this.#passed.get(link);
     if (pendingPeer === undefined) {
@@ -158,7 +163,11 @@ export class AdmissionGate {
     );
   }
 
-  /** TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission. @throws DecodeError */
+  /**
+   * TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission.
+   *
+   * @throws DecodeError
+   */
   #decodePeerEntry({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
     const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {

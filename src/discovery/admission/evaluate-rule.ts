@@ -18,9 +18,15 @@ import {
 /** Everything that a rule inspects. A peer's entry satisfies this type. */
 export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets"> & Activities;
 
-/** A rule's verdict on a peer. A `reason` is one line without secrets, meant for this node's operators, and is never sent to an unauthenticated peer. */
+/**
+ * A rule's verdict on a peer. A `reason` is one line without secrets, meant for this node's operators, and is never
+ * sent to an unauthenticated peer.
+ */
 export type PeerVerdict =
-  /** `untilMs` is when the tickets expire, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by` the validators' descriptions of them. */
+  /**
+   * `untilMs` is when the tickets expire, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by`
+   * the validators' descriptions of them.
+   */
   | {
       readonly type: "admitted";
       readonly untilMs: number;
@@ -38,7 +44,10 @@ export interface EvaluationContext {
 
 /** The standing of a peer under a rule that asks for no ticket. */
 export const ADMITTED: PeerVerdict = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
-/** How long the validators may take. After that, a network or group treats the peer as undecided, and a stream rejects it. */
+/**
+ * How long the validators may take. After that, a network or group treats the peer as undecided, and a stream rejects
+ * it.
+ */
 export const QUESTION_MS_MAX = 10_000;
 /** A validator that cannot decide is asked again after this time. */
 export const UNDECIDED_AGAIN_MS = 1_000;
@@ -72,8 +81,9 @@ export function evaluate(
 }
 
 /**
- * Validates only the tickets, for callers that apply the rest of their rule themselves. Unlike `evaluate`, it waits for every answer, so the
- * longest-lived ticket counts even if its answer comes last, and no call is still running afterwards. It leaves `by` empty. Never rejects.
+ * Validates only the tickets, for callers that apply the rest of their rule themselves. Unlike `evaluate`, it waits for
+ * every answer, so the longest-lived ticket counts even if its answer comes last, and no call is still running
+ * afterwards. It leaves `by` empty. Never rejects.
  */
 export async function evaluateTickets(
   validators: readonly TicketValidator[],
@@ -159,7 +169,10 @@ function ask(
   }
 }
 
-/** `false` and `null` are meant to reject the ticket. Any other result is meant to accept it, so the application has a bug. */
+/**
+ * `false` and `null` are meant to reject the ticket. Any other result is meant to accept it, so the application has a
+ * bug.
+ */
 function logWrongResult(validator: TicketValidator, result: unknown, { logger }: EvaluationContext): void {
   if (result === false || result === null || withWrongResult.has(validator)) return;
   withWrongResult.add(validator);
@@ -183,7 +196,10 @@ function logWarning(validator: TicketValidator, { clock, logger }: EvaluationCon
   }
 }
 
-/** A validator may be plain JavaScript. Any object whose `getTime` returns a number counts as a date. Undefined if the result is invalid. */
+/**
+ * A validator may be plain JavaScript. Any object whose `getTime` returns a number counts as a date. Undefined if the
+ * result is invalid.
+ */
 function expiryOf(result: unknown): number | undefined {
   if (result === undefined) return Number.POSITIVE_INFINITY;
   const getTime = (result as Partial<Date> | null)?.getTime;

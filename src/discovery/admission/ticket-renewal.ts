@@ -17,12 +17,17 @@ import type { Ticket } from "../catalog/index.ts";
 import { issueTicket, TicketObjection, type TicketSource } from "../options/index.ts";
 import { shortLine } from "./evaluate-rule.ts";
 
-/** The wall clock is read at this interval, because a host may sleep through a long timer, and its clock may be changed. */
+/**
+ * The wall clock is read at this interval, because a host may sleep through a long timer, and its clock may be changed.
+ */
 const CHECK_EVERY_MS = 1_000;
 const RETRY_MS = { firstMs: 1_000, maxMs: 60_000, endedMaxMs: 5_000 };
 /** A function that takes longer has failed. */
 const ISSUE_MS_MAX = 30_000;
-/** A ticket is renewed after this many thousandths of its lifetime. The jitter keeps nodes that started together from calling the issuer together. */
+/**
+ * A ticket is renewed after this many thousandths of its lifetime. The jitter keeps nodes that started together from
+ * calling the issuer together.
+ */
 const RENEW_AT = { from: 600, spread: 134 };
 
 export interface TicketRenewalInit {
@@ -30,7 +35,11 @@ export interface TicketRenewalInit {
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly selfId: PeerId;
-  /** Publishes new tickets. @throws `too-large` */
+  /**
+   * Publishes new tickets.
+   *
+   * @throws `too-large`
+   */
   readonly show: (tickets: readonly Ticket[]) => void;
   readonly onFailure: (cause: unknown) => void;
 }
@@ -64,12 +73,20 @@ export class TicketRenewal {
     return Math.min(...this.#holdings.map(({ ticket }) => endMsOf(ticket)));
   }
 
-  /** Gets a ticket from each source. Nothing changes yet. @throws `bad-option`; `closed` */
+  /**
+   * Gets a ticket from each source. Nothing changes yet.
+   *
+   * @throws `bad-option`; `closed`
+   */
   issue(sources: readonly TicketSource[]): Promise<readonly Ticket[]> {
     return Promise.all(sources.map((source) => this.#issueTicket(source)));
   }
 
-  /** Renews these from now on. @param tickets - what the sources returned, which the node already presents */
+  /**
+   * Renews these from now on.
+   *
+   * @param tickets - what the sources returned, which the node already presents
+   */
   hold(sources: readonly TicketSource[], tickets: readonly Ticket[]): void {
     for (const { place } of this.#holdings) this.#init.problems.end("ticket", `own/${place}`);
     this.#holdings = sources.map((given, at) => {

@@ -14,7 +14,10 @@ import {
 } from "./evaluate-rule.ts";
 import { cannotEvaluate, ValidatorSetup } from "./validator-setup.ts";
 
-/** How long an unneeded verdict is kept. A validator may answer after the peer was turned away, and the peer will reconnect. */
+/**
+ * How long an unneeded verdict is kept. A validator may answer after the peer was turned away, and the peer will
+ * reconnect.
+ */
 const KEPT_MS = 60_000;
 /** The limit on such verdicts, because unauthenticated peers can create any number of ids. */
 const KEPT_MAX = 256;
@@ -30,7 +33,10 @@ export interface VerdictCacheInit {
   /** Names the rule in problems, as in "the network's `require`". */
   readonly subject: string;
   readonly rule: AdmissionRule;
-  /** Whether the peer is in the catalog, or has a link. Other peers are not checked again, and are forgotten after a while. */
+  /**
+   * Whether the peer is in the catalog, or has a link. Other peers are not checked again, and are forgotten after a
+   * while.
+   */
   readonly isNeeded: (id: PeerId) => boolean;
   /** False if another `VerdictCache` calls `prepare` of the same validators. Default: true. */
   readonly prepares?: boolean;
@@ -72,13 +78,14 @@ interface Case {
  * Tracks the verdicts of one rule while peers' entries change and their tickets expire.
  *
  * 1. A peer is admitted only by a verdict, or by `assume`.
- * 2. An admission holds while a validator is asked again or is undecided, so a renewal or a key server outage disconnects no peer.
- * 3. An admission ends at most `LIMITS.ticketGraceMs` after its tickets expire. A rejection before they expire ends it immediately, as does
- *    any rejection in `replace`.
+ * 2. An admission holds while a validator is asked again or is undecided, so a renewal or a key server outage
+ *    disconnects no peer.
+ * 3. An admission ends at most `LIMITS.ticketGraceMs` after its tickets expire. A rejection before they expire ends it
+ *    immediately, as does any rejection in `replace`.
  *
- * If `network.update` gets no verdict, the tickets that the peer was admitted with are checked again, so a revoked peer cannot stay by presenting an
- * unverifiable one. New validators are left out of that check, because they may need a different ticket, so a peer that only they would reject stays
- * until its old ticket expires.
+ * If `network.update` gets no verdict, the tickets that the peer was admitted with are checked again, so a revoked peer
+ * cannot stay by presenting an unverifiable one. New validators are left out of that check, because they may need a
+ * different ticket, so a peer that only they would reject stays until its old ticket expires.
  */
 export class VerdictCache {
   readonly #init: VerdictCacheInit;
@@ -127,7 +134,10 @@ export class VerdictCache {
     return shown !== undefined && this.#areSameCredentials(shown, credentials);
   }
 
-  /** Whether the rule cannot tell the two apart. Activities count only if it has `where`, so that opening a stream does not call the validators. */
+  /**
+   * Whether the rule cannot tell the two apart. Activities count only if it has `where`, so that opening a stream does
+   * not call the validators.
+   */
   #areSameCredentials(a: Credentials, b: Credentials): boolean {
     return a === b || (areSameCredentials(a, b) && (this.#rule.where === undefined || areSameActivities(a, b)));
   }
@@ -142,7 +152,10 @@ export class VerdictCache {
     return this.#cases.get(id)?.hasLapsed === true;
   }
 
-  /** Records a peer's credentials, and evaluates the rule if they are new. Returns the standing, which a later answer may change. */
+  /**
+   * Records a peer's credentials, and evaluates the rule if they are new. Returns the standing, which a later answer
+   * may change.
+   */
   show(shown: Credentials): PeerVerdict {
     const known = this.#cases.get(shown.id);
     if (known?.shown === shown) return known.verdict;
@@ -153,7 +166,9 @@ export class VerdictCache {
     return held.verdict;
   }
 
-  /** Like `show`, for a peer that waits at the entrance. An old rejection is checked again. Resolves within `withinMs`. */
+  /**
+   * Like `show`, for a peer that waits at the entrance. An old rejection is checked again. Resolves within `withinMs`.
+   */
   decide(shown: Credentials, withinMs: number = LIMITS.evaluateMsMax): PeerVerdict | Promise<PeerVerdict> {
     this.show(shown);
     const held = this.#cases.get(shown.id);
@@ -166,12 +181,18 @@ export class VerdictCache {
     );
   }
 
-  /** Counts a peer as admitted until the rule has answered, however long that takes. For peers that joined before there was a rule. */
+  /**
+   * Counts a peer as admitted until the rule has answered, however long that takes. For peers that joined before there
+   * was a rule.
+   */
   assume(shown: Credentials): void {
     this.#addPeerRecord(shown, ADMITTED);
   }
 
-  /** Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after `LIMITS.evaluateMsMax`. */
+  /**
+   * Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after
+   * `LIMITS.evaluateMsMax`.
+   */
   async replace(rule: AdmissionRule = this.#rule): Promise<void> {
     const isNew = rule !== this.#rule;
     if (isNew) {
@@ -182,7 +203,8 @@ export class VerdictCache {
     }
     for (const [id, held] of [...this.#cases]) {
       if (this.#init.isNeeded(id)) continue;
-      // A late admission is kept for the newcomer's next dial, but a new rule discards it. Unknown peers that have left are not checked again.
+      // A late admission is kept for the newcomer's next dial, but a new rule discards it. Unknown peers that have left
+      // are not checked again.
       const isKept = held.verdict.type === "admitted" ? !isNew : isOpen(held);
       if (!isKept) this.#cases.delete(id);
     }
@@ -241,7 +263,10 @@ export class VerdictCache {
     return held;
   }
 
-  /** Unauthenticated peers can create any number of ids. Peers in the catalog or with a link are bounded elsewhere, so they stay. */
+  /**
+   * Unauthenticated peers can create any number of ids. Peers in the catalog or with a link are bounded elsewhere, so
+   * they stay.
+   */
   #evictOne(): void {
     for (const id of this.#cases.keys()) {
       if (this.#init.isNeeded(id)) continue;
@@ -266,7 +291,8 @@ export class VerdictCache {
     this.#requestVerdict(held, { hasGrace: false });
     if (isOpen(held)) await this.#awaitVerdict(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.verdict !== before) return;
-    // The admission holds only because there is no verdict. A revoked peer must not stay by presenting a ticket that cannot be validated.
+    // The admission holds only because there is no verdict. A revoked peer must not stay by presenting a ticket that
+    // cannot be validated.
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
     // The validators that accepted these tickets are asked, because a new one may need another of the peer's tickets.
@@ -289,7 +315,10 @@ export class VerdictCache {
     });
   }
 
-  /** Calls back with the verdict, synchronously if the validators allow it. The verdict is dropped if the rule was replaced meanwhile. */
+  /**
+   * Calls back with the verdict, synchronously if the validators allow it. The verdict is dropped if the rule was
+   * replaced meanwhile.
+   */
   #runValidators(by: AdmissionRule, shown: Credentials, onVerdict: (verdict: PeerVerdict) => void): void {
     const { scope } = this.#init;
     const rule = this.#rule;

@@ -5,7 +5,10 @@ import { SortedIds } from "./sorted-ids.ts";
 import type { Departure, EntryVersion, PeerEntry, SignedEntry } from "./types.ts";
 import { compareVersions, isNewer } from "./version.ts";
 
-/** The time on both clocks. `wallMs` is compared with times that peers have signed. `monotonicMs` measures how long a peer has been unresponsive. */
+/**
+ * The time on both clocks. `wallMs` is compared with times that peers have signed. `monotonicMs` measures how long a
+ * peer has been unresponsive.
+ */
 export interface Now {
   readonly wallMs: number;
   readonly monotonicMs: number;
@@ -23,8 +26,9 @@ export interface CatalogOptions {
 /**
  * What this node knows about one peer.
  *
- * The records of a peer are ordered by (start, update), and a departure counts as the last update of its run. The greater record
- * wins, so merging is commutative, associative and idempotent, and catalogs that received the same news agree.
+ * The records of a peer are ordered by (start, update), and a departure counts as the last update of its run. The
+ * greater record wins, so merging is commutative, associative and idempotent, and catalogs that received the same news
+ * agree.
  *
  * - `aliveMs`: the last sign of life. It can precede `heardMs`, because other nodes forward entries.
  * - `heardMs`: when this node first received the record.
@@ -34,14 +38,18 @@ export type CatalogRecord =
   | { readonly state: "live"; readonly signed: SignedEntry; readonly aliveMs: number; readonly heardMs: number }
   /** The peer itself has signed that it left. */
   | { readonly state: "departed"; readonly departure: Departure; readonly sinceMs: number; readonly heardMs: number }
-  /** This node considers the peer dead: it expired, or is unreachable. Only a newer version brings it back. Other nodes are not notified. */
+  /**
+   * This node considers the peer dead: it expired, or is unreachable. Only a newer version brings it back. Other nodes
+   * are not notified.
+   */
   | { readonly state: "silenced"; readonly version: EntryVersion; readonly sinceMs: number };
 
 /**
  * Why the catalog rejects an entry or a departure.
  *
  * - `known`: this node has the same one.
- * - `older`, `departed`, `silenced`: this node has a newer record. After `older` and `departed`, the sender should get it.
+ * - `older`, `departed`, `silenced`: this node has a newer record. After `older` and `departed`, the sender should get
+ *   it.
  * - `clock-drift`: the version is too far in our future.
  * - `stale`: the last sign of life is too long ago.
  * - `full`: all other peers have shown a sign of life more recently.
@@ -72,11 +80,12 @@ const rejected = (reason: RejectReason): MergeResult => ({ type: "rejected", rea
 /**
  * All peers of the network that this node knows about. Pure: callers pass the time in.
  *
- * Entries travel with their age, so they cannot circulate forever. Ages are not signed, so a node takes the youngest that it receives, but never
- * treats a version as fresher than when it first saw it. A false age thus neither keeps a dead peer nor hides a live one.
+ * Entries travel with their age, so they cannot circulate forever. Ages are not signed, so a node takes the youngest
+ * that it receives, but never treats a version as fresher than when it first saw it. A false age thus neither keeps a
+ * dead peer nor hides a live one.
  *
- * A node's own conclusion that a peer is dead is never forwarded. It remembers the version, so that neighbors cannot bring the peer back, but a newer
- * entry or a link from the peer can.
+ * A node's own conclusion that a peer is dead is never forwarded. It remembers the version, so that neighbors cannot
+ * bring the peer back, but a newer entry or a link from the peer can.
  */
 export class Catalog {
   readonly network: UniqueId;
@@ -151,9 +160,11 @@ export class Catalog {
   }
 
   /**
-   * Returns what `merge` would do with an entry of this version. Call it before verifying the signature, which costs far more.
+   * Returns what `merge` would do with an entry of this version. Call it before verifying the signature, which costs
+   * far more.
    *
-   * @param ageMs - the time since the peer's last sign of life, as the sender counts it. It lets an entry expire although nodes keep forwarding it.
+   * @param ageMs - the time since the peer's last sign of life, as the sender counts it. It lets an entry expire
+   * although nodes keep forwarding it.
    */
   classify(id: PeerId, version: EntryVersion, signature: Uint8Array, ageMs: number, now: Now): "news" | RejectReason {
     if (isTooFarAhead(version, now)) return "clock-drift";
@@ -207,7 +218,11 @@ export class Catalog {
     return wasLive ? { type: "updated", entry } : { type: "new", entry, evicted };
   }
 
-  /** Stores a verified departure, if it is newer than what is known. @param ageMs - as in `evaluateDeparture` */
+  /**
+   * Stores a verified departure, if it is newer than what is known.
+   *
+   * @param ageMs - as in `evaluateDeparture`
+   */
   mergeDeparture(departure: Departure, ageMs: number, now: Now): MergeResult {
     const { id, startMs } = departure;
     if (departure.network !== this.network) return rejected("network");
@@ -221,8 +236,9 @@ export class Catalog {
   /**
    * Records the age that another peer reports for a known record.
    *
-   * Ages are not signed, so a peer can report a false one. The youngest age wins, which corrects one that was too old. It is capped at the
-   * time when this node first received the record, so a peer that repeats an old entry cannot keep a dead peer in the catalog.
+   * Ages are not signed, so a peer can report a false one. The youngest age wins, which corrects one that was too old.
+   * It is capped at the time when this node first received the record, so a peer that repeats an old entry cannot keep
+   * a dead peer in the catalog.
    */
   recordAge(id: PeerId, ageMs: number, now: Now): void {
     const record = this.#records.get(id);
@@ -252,7 +268,9 @@ export class Catalog {
     if (this.#records.get(id)?.state === "silenced") this.#dropRecord(id);
   }
 
-  /** Forgets which peers were silenced since `sinceMs`. This node had no neighbours then, so those peers may be alive. */
+  /**
+   * Forgets which peers were silenced since `sinceMs`. This node had no neighbours then, so those peers may be alive.
+   */
   markAliveSince(sinceMs: number): void {
     for (const id of [...this.#ids.all()]) {
       const record = this.#records.get(id);
@@ -288,7 +306,10 @@ export class Catalog {
     return Math.max(0, now.monotonicMs - (record.state === "live" ? record.aliveMs : record.sinceMs));
   }
 
-  /** How long a departure is remembered. No copy of an entry lives that long on any node, so none can bring the peer back. */
+  /**
+   * How long a departure is remembered. No copy of an entry lives that long on any node, so none can bring the peer
+   * back.
+   */
   get #tombstoneMs(): number {
     return 2 * this.#expireAfterMs;
   }
@@ -349,7 +370,10 @@ function compareToRecord(version: EntryVersion, signature: Uint8Array, record: C
   }
 }
 
-/** Only a faulty peer signs two entries of one version. The greater signature wins then, so that all nodes agree on one of them. */
+/**
+ * Only a faulty peer signs two entries of one version. The greater signature wins then, so that all nodes agree on one
+ * of them.
+ */
 function compareToSigned(version: EntryVersion, signature: Uint8Array, known: SignedEntry): number {
   return compareVersions(version, known.entry.version) || Buffer.compare(signature, known.signature);
 }

@@ -19,7 +19,9 @@ export interface DigestItem {
   readonly startMs: number;
   /** 0 for a `departed` peer. */
   readonly updateMs: number;
-  /** The first 32 bits of the signature. They distinguish two entries of one version, which only a faulty peer signs. */
+  /**
+   * The first 32 bits of the signature. They distinguish two entries of one version, which only a faulty peer signs.
+   */
   readonly mark: number;
 }
 
@@ -119,7 +121,8 @@ function compareItems(
     const isNews = own === undefined || compareDigestItems(item, own) > 0;
     if (isNews && item.state !== "gone" && !isTooFarAhead(item, now) && item.id !== catalog.selfId)
       answer.want.push(item.id);
-    // Another node uses our key, and its entry is newer than ours. The whole entry contains that node's addresses, so we ask for it.
+    // Another node uses our key, and its entry is newer than ours. The whole entry contains that node's addresses, so
+    // we ask for it.
     if (isNews && item.state !== "gone" && item.id === catalog.selfId) answer.want.push(item.id);
   }
   for (const id of catalog.idsBetween(range.after, range.upTo)) {
@@ -183,7 +186,10 @@ function signatureOf(catalog: Catalog, id: PeerId): Uint8Array | undefined {
   return record?.state === "departed" ? record.departure.signature : undefined;
 }
 
-/** Reads 32 bits, big-endian. Each comparison reads each peer's signature, and a `DataView` would cost several times as much. */
+/**
+ * Reads 32 bits, big-endian. Each comparison reads each peer's signature, and a `DataView` would cost several times as
+ * much.
+ */
 function readMark(signature: Uint8Array, offset: number): number {
   const high = ((signature[offset] ?? 0) << 24) | ((signature[offset + 1] ?? 0) << 16);
   return (high | ((signature[offset + 2] ?? 0) << 8) | (signature[offset + 3] ?? 0)) >>> 0;

@@ -13,12 +13,13 @@ import { ByteReader, ByteWriter, DecodeError, varintBytes } from "../../wire/ind
 import type { Departure, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 
 /**
- * The version of the entry's format. A newer peer may send a different one. Such an entry is skipped, and its link stays open.
+ * The version of the entry's format. A newer peer may send a different one. Such an entry is skipped, and its link
+ * stays open.
  *
  * form u8 · network · id · start, update · addresses · tags · attributes · groups · streams · tickets · sections
  *
- * Later versions of mosaik add fields as sections (number, bytes), with ascending numbers. Unknown sections are skipped. The
- * signature covers them, so nodes keep and forward the exact bytes that the peer signed.
+ * Later versions of mosaik add fields as sections (number, bytes), with ascending numbers. Unknown sections are
+ * skipped. The signature covers them, so nodes keep and forward the exact bytes that the peer signed.
  */
 const FORM = 1;
 const ENTRY_DOMAIN = "mosaik/entry/1";
@@ -26,18 +27,27 @@ const DEPARTURE_DOMAIN = "mosaik/departure/1";
 const SECTIONS_MAX = 16;
 /** Since 0.2.0. The section with the node's name. Later versions may append fields to the text. */
 const SECTION_NAME = 1;
-/** Since 0.3.0. The section with the ids of the services that the node serves, and from 0.4.0 a byte of flags. Later versions may append fields. */
+/**
+ * Since 0.3.0. The section with the ids of the services that the node serves, and from 0.4.0 a byte of flags. Later
+ * versions may append fields.
+ */
 const SECTION_SERVICES = 2;
 const MULTIPLEXES_SERVICES = 1;
 /** Since 0.3.0. An empty section that marks a relay. Later versions may add fields. */
 const SECTION_IS_RELAY = 3;
 /** Since 0.3.0. The section with the ids of the node's relays. Later versions may append fields to the list. */
 const SECTION_RELAYS = 4;
-/** Since 0.9.0. The section with the ids of the streams that the node consumes, then the number of consumers of each. Later versions may append fields. */
+/**
+ * Since 0.9.0. The section with the ids of the streams that the node consumes, then the number of consumers of each.
+ * Later versions may append fields.
+ */
 const SECTION_CONSUMERS = 5;
 /** Since 0.9.0. The section with the ids of `passiveGroups`. Later versions may append fields to the list. */
 const SECTION_PASSIVE_GROUPS = 6;
-/** Since 0.10.0. The section with `unjoinedStores`, as a list of 32-bit numbers. Later versions may append fields to the list. */
+/**
+ * Since 0.10.0. The section with `unjoinedStores`, as a list of 32-bit numbers. Later versions may append fields to the
+ * list.
+ */
 const SECTION_UNJOINED_STORES = 7;
 const PREFIX_DIGITS = 8;
 
@@ -59,7 +69,8 @@ export function isKnownForm(bytes: Uint8Array): boolean {
 }
 
 /**
- * Reads the id and version of an entry without verifying its signature. Use it only to see whether the entry is known already.
+ * Reads the id and version of an entry without verifying its signature. Use it only to see whether the entry is known
+ * already.
  * @throws DecodeError
  */
 export function peekEntry(bytes: Uint8Array): { readonly id: PeerId; readonly version: EntryVersion } {
@@ -83,7 +94,8 @@ function contentOf({ bytes, entry: { version } }: SignedEntry): Uint8Array {
 
 /**
  * Decodes an entry and verifies its signature. The result holds copies, so the frame can be freed.
- * @throws DecodeError for another network's entry, an invalid signature, a value out of bounds, or a list that is not in canonical order
+ * @throws DecodeError for another network's entry, an invalid signature, a value out of bounds, or a list that is not
+ * in canonical order
  */
 export function decodeSignedEntry(bytes: Uint8Array, signature: Uint8Array, network: UniqueId): SignedEntry {
   if (bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) throw new DecodeError("entry exceeds the size limit");
@@ -99,7 +111,11 @@ export function signDeparture(network: UniqueId, startMs: number, identity: Iden
   return { network, id, startMs, signature: identity.sign(departureHash(network, id, startMs)) };
 }
 
-/** Verifies the signature of a departure, and copies it. @throws DecodeError */
+/**
+ * Verifies the signature of a departure, and copies it.
+ *
+ * @throws DecodeError
+ */
 export function checkDeparture(departure: Departure): Departure {
   const { network, id, startMs, signature } = departure;
   if (!verifySignature(id, departureHash(network, id, startMs), signature)) {
@@ -152,7 +168,11 @@ function sectionOfIds(ids: readonly UniqueId[]): ByteWriter {
   return section;
 }
 
-/** Decodes an entry whose signature is not verified. @throws DecodeError */
+/**
+ * Decodes an entry whose signature is not verified.
+ *
+ * @throws DecodeError
+ */
 export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== FORM) throw new DecodeError("unknown entry format");
@@ -206,7 +226,8 @@ function readAttributes(reader: ByteReader): Readonly<Record<string, string>> {
     pairs.map(([key]) => key),
     "attributes",
   );
-  // An assignment to the key `__proto__` would set the prototype. `Object.fromEntries` makes an ordinary property of it.
+  // An assignment to the key `__proto__` would set the prototype. `Object.fromEntries` makes an ordinary property of
+  // it.
   const attributes: Record<string, string> = Object.fromEntries(pairs);
   if (attributesBytes(attributes) > bytesMax) throw new DecodeError("attributes exceed the size limit");
   return Object.freeze(attributes);

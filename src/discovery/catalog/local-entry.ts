@@ -5,7 +5,10 @@ import { compareTickets, encodeEntry, signEntry } from "./entry.ts";
 import type { ConsumerCount, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 import { isNewer, nextVersion } from "./version.ts";
 
-/** The part of the local entry that a node may change. The order of addresses is kept. All else is sorted, and duplicates are dropped. */
+/**
+ * The part of the local entry that a node may change. The order of addresses is kept. All else is sorted, and
+ * duplicates are dropped.
+ */
 export interface LocalContent {
   /** The node's display name. */
   readonly name: string;
@@ -34,14 +37,20 @@ const EMPTY: LocalContent = {
   tickets: [],
 };
 
-/** No rule can see these fields. They are dropped in this order if the entry needs their space, so they never make a change fail. */
+/**
+ * No rule can see these fields. They are dropped in this order if the entry needs their space, so they never make a
+ * change fail.
+ */
 export const BEST_EFFORT_FIELDS = ["passiveGroups", "consumers", "unjoinedStores"] as const;
 
 /** This node's own entry. Each change is signed with a strictly greater version. */
 export class LocalEntry {
   readonly #identity: Identity;
   #signed: SignedEntry;
-  /** The latest start reported by another run with our key. Peers may hold its entry, and reject ours if it started earlier. */
+  /**
+   * The latest start reported by another run with our key. Peers may hold its entry, and reject ours if it started
+   * earlier.
+   */
   #rivalStartMs = 0;
 
   /** @throws `too-large` */
@@ -88,11 +97,15 @@ export class LocalEntry {
     const aheadMs = Math.max(startMs, updateMs) - wallMs;
     // Peers' clocks differ too, so this node tolerates half of what they accept.
     if (aheadMs <= LIMITS.clockDriftMsMax / 2) return 0;
-    // Peers reject a run that starts before another run with our key, so we keep our version for as long as they accept it.
+    // Peers reject a run that starts before another run with our key, so we keep our version for as long as they accept
+    // it.
     return aheadMs > LIMITS.clockDriftMsMax || wallMs > this.#rivalStartMs ? aheadMs : 0;
   }
 
-  /** Restarts the version at the current time, after our clock was set back. Peers reject entries that are signed in their future. */
+  /**
+   * Restarts the version at the current time, after our clock was set back. Peers reject entries that are signed in
+   * their future.
+   */
   restart(wallMs: number): SignedEntry {
     this.#signed = this.#signWithinSizeLimit({ ...this.entry, version: { startMs: wallMs, updateMs: wallMs } });
     return this.#signed;

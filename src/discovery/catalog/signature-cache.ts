@@ -16,7 +16,8 @@ export function signatureCacheOf({ world = PROCESS }: Env): SignatureCache {
 }
 
 /**
- * A cache of verified signatures: the newest entry and departure of each peer. The nodes of one process verify each of them once, and share one copy.
+ * A cache of verified signatures: the newest entry and departure of each peer. The nodes of one process verify each of
+ * them once, and share one copy.
  *
  * Only bytes that equal verified ones skip the verification, so the result is the same as without the cache.
  */
@@ -25,7 +26,11 @@ export class SignatureCache {
   readonly #entries = new Map<PeerId, SignedEntry>();
   readonly #departures = new Map<PeerId, Departure>();
 
-  /** As `decodeSignedEntry`. @throws DecodeError */
+  /**
+   * As `decodeSignedEntry`.
+   *
+   * @throws DecodeError
+   */
   entry(bytes: Uint8Array, signature: Uint8Array, network: UniqueId): SignedEntry {
     const known = this.#entries.get(peekEntry(bytes).id);
     if (known?.entry.network === network && isEqual(known.signature, signature) && isEqual(known.bytes, bytes)) {
@@ -36,7 +41,11 @@ export class SignatureCache {
     return signed;
   }
 
-  /** As `checkDeparture`. @throws DecodeError */
+  /**
+   * As `checkDeparture`.
+   *
+   * @throws DecodeError
+   */
   departure(departure: Departure): Departure {
     const { id, network, startMs, signature } = departure;
     const known = this.#departures.get(id);

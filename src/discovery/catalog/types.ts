@@ -14,7 +14,10 @@ export interface Ticket {
   readonly class: UniqueId;
   /** At most `LIMITS.ticketBytesMax`. */
   readonly data: Uint8Array;
-  /** When the ticket expires, so that its holder can renew it in time. Not sent to peers: their validators read the expiry from `data`. */
+  /**
+   * When the ticket expires, so that its holder can renew it in time. Not sent to peers: their validators read the
+   * expiry from `data`.
+   */
   readonly expires?: Date | undefined;
 }
 
@@ -39,13 +42,20 @@ export interface PeerEntry {
   readonly attributes: Readonly<Record<string, string>>;
   /** The groups that the peer is in, sorted. */
   readonly groups: readonly UniqueId[];
-  /** Those of `groups` that the peer only observes, or is still waiting to form or join. Best effort, like `consumers`. */
+  /**
+   * Those of `groups` that the peer only observes, or is still waiting to form or join. Best effort, like `consumers`.
+   */
   readonly passiveGroups?: readonly UniqueId[];
-  /** Groups that the peer has on disk but has not joined, as the first eight digits of their ids, sorted. Best effort, like `consumers`. */
+  /**
+   * Groups that the peer has on disk but has not joined, as the first eight digits of their ids, sorted. Best effort,
+   * like `consumers`.
+   */
   readonly unjoinedStores?: readonly string[];
   /** The streams that the peer produces, sorted. */
   readonly streams: readonly UniqueId[];
-  /** The streams that the peer consumes, sorted. The list may be outdated or incomplete, and is missing if it is empty. */
+  /**
+   * The streams that the peer consumes, sorted. The list may be outdated or incomplete, and is missing if it is empty.
+   */
   readonly consumers?: readonly ConsumerCount[];
   /** The services that the peer serves, sorted. Missing if there are none. */
   readonly services?: readonly UniqueId[];
@@ -62,7 +72,8 @@ export interface PeerEntry {
 /**
  * An entry with the exact bytes that its peer signed.
  *
- * Only `signEntry` and `decodeSignedEntry` create one, and the latter verifies the signature, so a `SignedEntry` is always validly signed.
+ * Only `signEntry` and `decodeSignedEntry` create one, and the latter verifies the signature, so a `SignedEntry` is
+ * always validly signed.
  */
 export interface SignedEntry {
   readonly entry: PeerEntry;
@@ -70,7 +81,10 @@ export interface SignedEntry {
   readonly signature: Uint8Array;
 }
 
-/** A peer's signed statement that it has left: its run that started at `startMs`, and every earlier run, is over. `checkDeparture` verifies it. */
+/**
+ * A peer's signed statement that it has left: its run that started at `startMs`, and every earlier run, is over.
+ * `checkDeparture` verifies it.
+ */
 export interface Departure {
   readonly network: UniqueId;
   readonly id: PeerId;

@@ -1,6 +1,9 @@
 import type { EntryVersion } from "./types.ts";
 
-/** Negative if `a` is older. The start is compared first, so that a restarted peer wins over any number of updates of its previous run. */
+/**
+ * Negative if `a` is older. The start is compared first, so that a restarted peer wins over any number of updates of
+ * its previous run.
+ */
 export function compareVersions(a: EntryVersion, b: EntryVersion): number {
   return a.startMs - b.startMs || a.updateMs - b.updateMs;
 }

@@ -18,7 +18,10 @@ interface BenchOptions {
   readonly owner?: { readonly id: PeerId; readonly tells: boolean };
 }
 
-/** A node with neighbours and one bootstrap address, which is a load balancer. Each look begins with a lookup of its name. */
+/**
+ * A node with neighbours and one bootstrap address, which is a load balancer. Each look begins with a lookup of its
+ * name.
+ */
 class Bench {
   readonly #scope: Scope;
   readonly nowMs: () => number;

@@ -16,11 +16,17 @@ import { isRefusedWith, UNDECIDED_RETRY_MS } from "./retry-after-rejection.ts";
 
 /** A source stays urgent for this long after this node has lost its last bootstrap peer there. */
 const RETURN_MS = 10 * 60_000;
-/** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach a different node. */
+/**
+ * An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may
+ * reach a different node.
+ */
 const SELF_RETRY_MS = { firstMs: 1_000, maxMs: 60_000 };
 /** A peer that closes its link within `STEADY_MS` is dialled again after this time. */
 const BROKEN_RETRY_MS = { firstMs: 1_000, maxMs: 5_000 };
-/** A link that lasts this long counts as a success. One that breaks earlier counts as a failure of its source and of its peer. */
+/**
+ * A link that lasts this long counts as a success. One that breaks earlier counts as a failure of its source and of its
+ * peer.
+ */
 export const STEADY_MS = 10_000;
 /** The number of addresses of one name that are dialled concurrently. The peers that answer first report the others. */
 const DIALS_AT_ONCE_MAX = 8;
@@ -38,7 +44,11 @@ export interface BootstrapAddressesInit {
   /** Resolves a host name, as `Endpoint.resolve` does. */
   readonly resolve: Resolve;
   readonly dial: (address: PeerAddress) => Promise<Link>;
-  /** Adopts a new link, in the tick in which it came up. @param isCheck - the link only serves to find out which peer answers */
+  /**
+   * Adopts a new link, in the tick in which it came up.
+   *
+   * @param isCheck - the link only serves to find out which peer answers
+   */
   readonly adopt: (link: Link, isCheck: boolean) => void;
   readonly isLinked: (id: PeerId) => boolean;
   /** Whether the peer is linked, or in the catalog. */
@@ -193,7 +203,10 @@ export class BootstrapAddresses {
     this.dialDue();
   }
 
-  /** Records a link that a peer has dialled. A source with the id of that peer counts as answered, and so does one at which it answered last. */
+  /**
+   * Records a link that a peer has dialled. A source with the id of that peer counts as answered, and so does one at
+   * which it answered last.
+   */
   onLinked(id: PeerId): void {
     for (const bootstrap of this.#all) {
       for (const source of bootstrap.sources.values())
@@ -349,7 +362,10 @@ export class BootstrapAddresses {
     );
   }
 
-  /** True while a group waits for this source. Also true while no bootstrap peer is left, because new nodes find this one only through them. */
+  /**
+   * True while a group waits for this source. Also true while no bootstrap peer is left, because new nodes find this
+   * one only through them.
+   */
   #isUrgent({ isSilent, absence, hasAnswered, failedMs }: BootstrapSource, cause: unknown): boolean {
     // Hurrying would not change the mind of a node that has rejected this one.
     if (!isSilent && !isRefusedWith(cause, CLOSE.overloaded)) return false;

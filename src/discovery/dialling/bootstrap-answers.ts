@@ -9,11 +9,17 @@ import { isRefusedWith } from "./retry-after-rejection.ts";
 /** Nothing can listen at a loopback address that fails like this, such as `::1` on a host without IPv6. */
 const UNUSABLE = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 
-/** Nodes that have lost their only bootstrap peer are connected to it again this soon after its return, even if a dial was pending. */
+/**
+ * Nodes that have lost their only bootstrap peer are connected to it again this soon after its return, even if a dial
+ * was pending.
+ */
 const SETTLE_MS = LIMITS.handshakeTimeoutMs + 2_000;
 /** Nodes that start together miss each other for less than this. */
 const OUTAGE_MS_MIN = 1_000;
-/** A dead host has this long to answer each later group, because it may have returned since the last dial. It covers one lost SYN. */
+/**
+ * A dead host has this long to answer each later group, because it may have returned since the last dial. It covers one
+ * lost SYN.
+ */
 export const RECHECK_MS = 2_000;
 
 /** How long a peer that was down may not know the other nodes yet. */
@@ -53,8 +59,8 @@ export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): r
 }
 
 /**
- * True if the source has been silent for as long as a group waits, so that another such wait would show nothing new. The groups that waited first use
- * their own clocks, which leave out pauses of this process.
+ * True if the source has been silent for as long as a group waits, so that another such wait would show nothing new.
+ * The groups that waited first use their own clocks, which leave out pauses of this process.
  */
 function isDead({ awaitedMs }: BootstrapSource, { sinceMs, nowMs }: AnswerView): boolean {
   return awaitedMs !== undefined && awaitedMs < sinceMs && nowMs - awaitedMs >= LIMITS.formingSilenceMs;
@@ -69,6 +75,7 @@ function hasAnswered({ address, id, peer, isSelf, absence, settlesMs }: Bootstra
   // A loopback address in the entry of another peer means that peer's host.
   if (isSelf || isKnown(id ?? peer) || (id === undefined && !isLoopback && isKnown(view.ownerOf(address)))) return true;
   if (absence === undefined || absence.atMs < view.sinceMs) return false;
-  // Behind NAT, a private address may lead to a different host than the one that is meant. `Routes` checks that for dials with an id.
+  // Behind NAT, a private address may lead to a different host than the one that is meant. `Routes` checks that for
+  // dials with an id.
   return !absence.isRefusal || !view.hasRelays || isLoopback || (id ?? peer) !== undefined;
 }

@@ -43,7 +43,10 @@ export class BootstrapBackoff {
     }
   }
 
-  /** Ends the back-off of all sources, because this node has just lost its last neighbour. Sources that disconnect quickly keep theirs. */
+  /**
+   * Ends the back-off of all sources, because this node has just lost its last neighbour. Sources that disconnect
+   * quickly keep theirs.
+   */
   skip(): void {
     for (const source of sourcesOf(this.#init.items())) {
       if (source.breaks > 0) continue;

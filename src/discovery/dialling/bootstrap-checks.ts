@@ -42,7 +42,8 @@ export class BootstrapChecks {
   /**
    * Plans the next check. The wait follows the size of the network, which may change meanwhile.
    *
-   * In a large network the part that depends on its size is drawn from zero to twice its mean. So one of many nodes always checks soon.
+   * In a large network the part that depends on its size is drawn from zero to twice its mean. So one of many nodes
+   * always checks soon.
    */
   scheduleProbe(): void {
     const { env, scope, peerCount, nowMs } = this.#init;
@@ -66,8 +67,9 @@ export class BootstrapChecks {
   }
 
   /**
-   * Dials one source whose address is in no peer's entry, or has passed to a different peer. Behind a load balancer or a published port another peer
-   * may answer each time. Sources with a peer id are skipped, because only that peer can answer there.
+   * Dials one source whose address is in no peer's entry, or has passed to a different peer. Behind a load balancer or
+   * a published port another peer may answer each time. Sources with a peer id are skipped, because only that peer can
+   * answer there.
    */
   #probeUnknownSource(): void {
     const { env, hasNeighbours, peersByAddress: reported } = this.#init;

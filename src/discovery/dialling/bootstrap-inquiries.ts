@@ -9,7 +9,10 @@ import { type BootstrapItem, type BootstrapSource, sourcesOf } from "./bootstrap
 export interface BootstrapInquiry {
   /** The addresses that have not answered. */
   unanswered(): readonly string[];
-  /** The same without dead hosts: those that an earlier inquiry has waited for, and that have stayed silent, even when this one dialled them. */
+  /**
+   * The same without dead hosts: those that an earlier inquiry has waited for, and that have stayed silent, even when
+   * this one dialled them.
+   */
   silent(): readonly string[];
   end(): void;
 }
@@ -85,8 +88,8 @@ export class BootstrapInquiries {
   }
 
   /**
-   * Dials the sources that an earlier inquiry has waited for, unless a dial has started since `sinceMs`. An older one that is still in flight does not
-   * count, because the host may have returned after its last packet.
+   * Dials the sources that an earlier inquiry has waited for, unless a dial has started since `sinceMs`. An older one
+   * that is still in flight does not count, because the host may have returned after its last packet.
    *
    * @returns whether there are such sources
    */

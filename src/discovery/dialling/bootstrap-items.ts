@@ -106,7 +106,9 @@ export function newSource({ address, id }: FoundAddress): BootstrapSource {
   };
 }
 
-/** Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only. */
+/**
+ * Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only.
+ */
 export function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
   const all = [...sources.values()];
   if (rendezvous !== undefined) return rendezvous.isSettled && all.every(({ isSelf, isSilent }) => isSelf || isSilent);

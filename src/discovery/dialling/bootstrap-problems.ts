@@ -25,8 +25,8 @@ export class BootstrapProblems {
   }
 
   /**
-   * Ends the problem of an address at which a new peer appears to listen, because the next dial may be many seconds away. The address does not count
-   * as answered, so the problem returns if that dial fails.
+   * Ends the problem of an address at which a new peer appears to listen, because the next dial may be many seconds
+   * away. The address does not count as answered, so the problem returns if that dial fails.
    */
   onJoined(addresses: readonly string[]): void {
     const isListening = ({ address }: BootstrapSource): boolean => {
@@ -61,7 +61,10 @@ export class BootstrapProblems {
     this.#init.problems.end("no-bootstrap", bootstrap.text);
   }
 
-  /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
+  /**
+   * Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one
+   * answers.
+   */
   reportUnreachable(bootstrap: BootstrapItem, failures: number, cause: unknown): void {
     const fields = { address: bootstrap.text, problem: describeFailure(cause), failures };
     const isGood = [...bootstrap.sources.values()].some((source) => source.hasAnswered && source.failures === 0);

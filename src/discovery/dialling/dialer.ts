@@ -12,11 +12,15 @@ const RETRY_MS = { firstMs: 250, maxMs: 30_000 };
 const LOST_RETRY_MS = { firstMs: 200, maxMs: 2_000 };
 /** A peer whose links break within `STEADY_MS`. */
 const BROKEN_RETRY_MS = { firstMs: 500, maxMs: 30_000 };
-/** The peer with the higher id waits this long, so that the other one dials first. Otherwise most pairs would dial twice. */
+/**
+ * The peer with the higher id waits this long, so that the other one dials first. Otherwise most pairs would dial
+ * twice.
+ */
 const HEAD_START_MS = 300;
 /**
- * A node with one link gets all news. Further links only make the network robust, so they wait until no peer has joined for `QUIET_MS`, but no longer
- * than `QUIET_WAIT_MS_MAX`. Otherwise their handshakes would slow down a network that is forming.
+ * A node with one link gets all news. Further links only make the network robust, so they wait until no peer has joined
+ * for `QUIET_MS`, but no longer than `QUIET_WAIT_MS_MAX`. Otherwise their handshakes would slow down a network that is
+ * forming.
  */
 const QUIET_MS = 300;
 const QUIET_WAIT_MS_MAX = 5_000;
@@ -31,7 +35,10 @@ const FAILURES_MIN = 3;
 const SUSPECT_AFTER_MS = 1_000;
 /** A lost peer that is alive is usually linked again within this time. */
 const RECONNECT_MS = 500;
-/** A suspicion makes each peer dial the lost one at least three times. In a larger network suspicions are ignored, and dead peers expire. */
+/**
+ * A suspicion makes each peer dial the lost one at least three times. In a larger network suspicions are ignored, and
+ * dead peers expire.
+ */
 const SUSPECTED_PEERS_MAX = 1_024;
 
 /** The state of one peer that this node dials, or has dialled without success. */
@@ -39,7 +46,9 @@ interface DialPlan {
   failures: number;
   isDialling: boolean;
   timer: Timer | undefined;
-  /** Since when the peer is lost: our link to it broke, or a neighbour reported that its link did. Undefined: it is not. */
+  /**
+   * Since when the peer is lost: our link to it broke, or a neighbour reported that its link did. Undefined: it is not.
+   */
   lostMs: number | undefined;
   /** A lost peer that stays unreachable for this long has left. */
   unreachableAfterMs: number;
@@ -73,10 +82,11 @@ export interface DialerInit {
 }
 
 /**
- * Keeps this node linked: to all peers of a small network, to `neighboursMax` random peers of a large one. These links are the active view of
- * HyParView (Leitão et al. 2007), and the catalog is its passive view.
+ * Keeps this node linked: to all peers of a small network, to `neighboursMax` random peers of a large one. These links
+ * are the active view of HyParView (Leitão et al. 2007), and the catalog is its passive view.
  *
- * A failed dial alone removes no peer from the catalog. Only a peer whose link was lost, here or at a neighbour, is removed if it stays unreachable.
+ * A failed dial alone removes no peer from the catalog. Only a peer whose link was lost, here or at a neighbour, is
+ * removed if it stays unreachable.
  */
 export class Dialer {
   readonly #init: DialerInit;
@@ -117,7 +127,11 @@ export class Dialer {
     this.#joinedMs = this.#init.nowMs();
   }
 
-  /** Looks for a neighbour whose link broke. @param livedMs - how long the link was open */
+  /**
+   * Looks for a neighbour whose link broke.
+   *
+   * @param livedMs - how long the link was open
+   */
   onLost(id: PeerId, livedMs: number): void {
     const { env, selfId } = this.#init;
     const breaks = livedMs >= STEADY_MS ? 0 : (this.#breaks.get(id) ?? 0) + 1;
@@ -201,7 +215,9 @@ export class Dialer {
       }));
   }
 
-  /** The number of plans that have not failed yet. Failing ones do not count, so other peers are tried in their place. */
+  /**
+   * The number of plans that have not failed yet. Failing ones do not count, so other peers are tried in their place.
+   */
   #countActivePlans(): number {
     let count = 0;
     for (const plan of this.#plans.values()) if (plan.failures === 0) count += 1;

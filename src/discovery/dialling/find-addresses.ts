@@ -17,7 +17,10 @@ interface Within {
 
 export type Resolve = (address: Address, within: Within) => Promise<readonly Address[]>;
 
-/** The time limit for each name that a function returns. A name server that does not answer must not hold up the other names. */
+/**
+ * The time limit for each name that a function returns. A name server that does not answer must not hold up the other
+ * names.
+ */
 const REPORTED_NAME_MS = 2_000;
 
 /** Finds the addresses that a `bootstrap` item stands for now. Calls a function, and looks each host name up. */
@@ -32,7 +35,8 @@ export async function findAddresses(
   if (typeof item !== "function") return find(item.address, timeoutMs);
   const reported = await answerOf(item, env, { signal, timeoutMs });
   if (reported.length === 0) throw new Error("it returned no address");
-  // A name that does not resolve is kept and dialled by name. A peer may be there, so a lone initial member must not treat the list as empty.
+  // A name that does not resolve is kept and dialled by name. A peer may be there, so a lone initial member must not
+  // treat the list as empty.
   const found = reported.map(({ address }) =>
     find(address, REPORTED_NAME_MS).catch(() => [{ address: address.addresses[0] ?? "", id: address.id }]),
   );

@@ -7,11 +7,12 @@ const DIALS_MAX = 16;
 /**
  * Limits how many dials between nodes of one process are in flight.
  *
- * Both ends of such a handshake cost the same event loop a few milliseconds, and Node accepts one connection per tick. If hundreds of nodes
- * dialled concurrently, most dials would time out before being accepted, and be retried forever. A dial's timeout starts when it gets a slot.
+ * Both ends of such a handshake cost the same event loop a few milliseconds, and Node accepts one connection per tick.
+ * If hundreds of nodes dialled concurrently, most dials would time out before being accepted, and be retried forever. A
+ * dial's timeout starts when it gets a slot.
  *
- * Dials to other processes do not wait. A peer is in this process if a node of it listens at all of the peer's addresses. One address is not enough,
- * because nodes on other hosts can advertise the same loopback address.
+ * Dials to other processes do not wait. A peer is in this process if a node of it listens at all of the peer's
+ * addresses. One address is not enough, because nodes on other hosts can advertise the same loopback address.
  */
 export class DialGate {
   readonly #addresses = new Map<Address, number>();

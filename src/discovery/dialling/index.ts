@@ -1,4 +1,7 @@
-/** Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not know it yet. */
+/**
+ * Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not
+ * know it yet.
+ */
 export { BootstrapAddresses } from "./bootstrap-addresses.ts";
 export { describeFailure } from "./bootstrap-error-texts.ts";
 export type { BootstrapInquiry } from "./bootstrap-inquiries.ts";

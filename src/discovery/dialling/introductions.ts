@@ -15,7 +15,8 @@ export interface IntroductionsInit {
 }
 
 /**
- * Dials peers that do not know this node yet, because gossip about it is still on its way to them. They get our entry first over the new link.
+ * Dials peers that do not know this node yet, because gossip about it is still on its way to them. They get our entry
+ * first over the new link.
  *
  * A dial that fails is not repeated here. The caller asks again when the peer rejects it again.
  */
@@ -28,7 +29,10 @@ export class Introductions {
     this.#init = init;
   }
 
-  /** Does nothing if there is a link, the peer is unknown or being dialled, or `LIMITS.introductionsMax` dials are in flight. */
+  /**
+   * Does nothing if there is a link, the peer is unknown or being dialled, or `LIMITS.introductionsMax` dials are in
+   * flight.
+   */
   begin(id: PeerId): void {
     const { scope, logger, entryOf, isLinked, dial, adopt } = this.#init;
     const entry = entryOf(id);

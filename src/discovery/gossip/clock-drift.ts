@@ -29,7 +29,10 @@ export interface ClockDriftInit {
 interface WrongClock {
   /** The newest version that `sweep` has checked. */
   seen: EntryVersion;
-  /** Versions that were signed too far in our future, the newest last. They are accepted later, and then do not show that the clock is right. */
+  /**
+   * Versions that were signed too far in our future, the newest last. They are accepted later, and then do not show
+   * that the clock is right.
+   */
   readonly refused: EntryVersion[];
 }
 
@@ -43,7 +46,8 @@ interface NeighbourClock {
 /**
  * Reports neighbours whose clock differs too much from ours.
  *
- * The node whose clock is behind rejects the entries of the other one, and does not list it. The problem `clock` explains why.
+ * The node whose clock is behind rejects the entries of the other one, and does not list it. The problem `clock`
+ * explains why.
  *
  * Hellos carry the clock, so both ends can report it. A clock that jumps ahead is detected only on the next new link.
  */
@@ -61,7 +65,11 @@ export class ClockDrift {
     return Math.max(0, ...[...this.#neighbours.values()].map(({ aheadMs }) => Math.abs(aheadMs)));
   }
 
-  /** Compares the clocks when a link is up. @param theirMs - the wall clock of the peer */
+  /**
+   * Compares the clocks when a link is up.
+   *
+   * @param theirMs - the wall clock of the peer
+   */
   compare({ remoteId: id, remoteAddress }: Link, theirMs: number): void {
     const { problems, wallMs, entryOf } = this.#init;
     const aheadMs = theirMs - wallMs();
@@ -93,7 +101,10 @@ export class ClockDrift {
     if (refused.length > REFUSED_MAX) refused.shift();
   }
 
-  /** Compares the clocks by new entries, and clears the problem of each peer that has signed one at our current time. Called once a second. */
+  /**
+   * Compares the clocks by new entries, and clears the problem of each peer that has signed one at our current time.
+   * Called once a second.
+   */
   sweep(): void {
     for (const [id, wrong] of [...this.#wrong]) {
       const version = this.#init.entryOf(id)?.version;
@@ -113,7 +124,8 @@ export class ClockDrift {
   /**
    * Corrects the offset of a clock that was set, or has drifted, since its link came up.
    *
-   * An entry does not show how long it was in transit, so it only gives a range. An offset within it stays, because the hello of the link was more exact.
+   * An entry does not show how long it was in transit, so it only gives a range. An offset within it stays, because the
+   * hello of the link was more exact.
    */
   #updateClockOffset(id: PeerId, neighbour: NeighbourClock): void {
     const signedMs = this.#init.entryOf(id)?.version.updateMs ?? 0;

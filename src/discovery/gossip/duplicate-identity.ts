@@ -14,12 +14,14 @@ export interface KeyConflict {
 /**
  * Decides when to outbid another node that uses our key.
  *
- * Peers show the entry with the greatest version. If our key has signed a greater version than ours, then another node has the key too, or
- * an earlier run of this node had a clock that was ahead. This node then bids: it signs a version that is greater still.
+ * Peers show the entry with the greatest version. If our key has signed a greater version than ours, then another node
+ * has the key too, or an earlier run of this node had a clock that was ahead. This node then bids: it signs a version
+ * that is greater still.
  *
- * The first bid is immediate, and it is all that a restart needs. Two nodes with one key would outbid each other forever, and flood the
- * network with entries. So each further bid waits longer, and after six bids the other node keeps the key. This node bids again when the
- * other one has been unresponsive for so long that peers have forgotten it. Pure: the caller owns the timer.
+ * The first bid is immediate, and it is all that a restart needs. Two nodes with one key would outbid each other
+ * forever, and flood the network with entries. So each further bid waits longer, and after six bids the other node
+ * keeps the key. This node bids again when the other one has been unresponsive for so long that peers have forgotten
+ * it. Pure: the caller owns the timer.
  */
 export class DuplicateIdentity {
   readonly #silenceMs: number;
@@ -42,13 +44,15 @@ export class DuplicateIdentity {
   /**
    * Records a version of our key that is greater than ours.
    *
-   * @param addresses - those of the other node. Undefined if it has left. A node that has yielded then bids immediately.
+   * @param addresses - those of the other node. Undefined if it has left. A node that has yielded then bids
+   * immediately.
    */
   heard(above: EntryVersion, addresses: readonly string[] | undefined, nowMs: number): void {
     const isNews = this.#latest === undefined || isNewer(above, this.#latest);
     if (this.#above === undefined) this.#sinceMs = nowMs;
     if (isNews || this.#above === undefined) this.#above = above;
-    // Peers repeat the other node's last entry for as long as they have it, so a repeated version is not a sign of life.
+    // Peers repeat the other node's last entry for as long as they have it, so a repeated version is not a sign of
+    // life.
     if (!isNews) return;
     this.#latest = above;
     this.#addresses = addresses ?? [];

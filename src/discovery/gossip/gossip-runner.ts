@@ -115,7 +115,11 @@ export class GossipRunner {
     if (!neighbour.isBlocked) this.#runEffects([this.#gossip.compare(neighbour.id)]);
   }
 
-  /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
+  /**
+   * Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick.
+   *
+   * @throws `too-large`
+   */
   changeLocal(change: Partial<LocalContent>): void {
     this.#runEffects(this.#gossip.change(change, this.#init.now()));
   }

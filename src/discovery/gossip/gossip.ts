@@ -21,7 +21,10 @@ import {
 import type { DiscoveryCounters } from "./counters.ts";
 import type { News, UnverifiedNews } from "./messages.ts";
 
-/** A record arrives over several neighbours, each with a different delay. Ages that differ by less than this count as equal. */
+/**
+ * A record arrives over several neighbours, each with a different delay. Ages that differ by less than this count as
+ * equal.
+ */
 const AGE_TOLERANCE_MS = 10_000;
 
 /** The outcome for news whose signature is valid. `skipped`: this version of mosaik cannot read that entry format. */
@@ -34,8 +37,8 @@ export type GossipEffect =
   /** Do not send neighbour `to` the record of peer `id`, because it has just sent us the same one. */
   | { readonly type: "spare"; readonly to: PeerId; readonly id: PeerId }
   /**
-   * Send the record of peer `id` to all neighbours except `from`. With `isAnnouncement` only its version has changed, which shows that the peer is
-   * alive.
+   * Send the record of peer `id` to all neighbours except `from`. With `isAnnouncement` only its version has changed,
+   * which shows that the peer is alive.
    */
   | {
       readonly type: "spread";
@@ -64,9 +67,11 @@ export interface GossipInit {
 /**
  * The gossip protocol: what a node does with messages of its neighbours, and what it sends them.
  *
- * A new entry goes to all other neighbours immediately (flooding over the active view). Digests then find the entries that a neighbour has missed.
+ * A new entry goes to all other neighbours immediately (flooding over the active view). Digests then find the entries
+ * that a neighbour has missed.
  *
- * Pure: messages and the time come in with each call, and effects go out. So the same code runs over links, and in a simulation that loses messages.
+ * Pure: messages and the time come in with each call, and effects go out. So the same code runs over links, and in a
+ * simulation that loses messages.
  */
 export class Gossip {
   readonly #init: GossipInit;
@@ -74,7 +79,10 @@ export class Gossip {
   readonly #local: LocalEntry;
   readonly #counters: DiscoveryCounters;
   readonly #prove: NonNullable<GossipInit["prove"]>;
-  /** The `startMs` that each neighbour sent over its link. The link proves that this run of the peer is alive, but not that earlier runs are. */
+  /**
+   * The `startMs` that each neighbour sent over its link. The link proves that this run of the peer is alive, but not
+   * that earlier runs are.
+   */
   readonly #linkedLives = new Map<PeerId, number>();
 
   constructor(init: GossipInit) {
@@ -101,7 +109,10 @@ export class Gossip {
     return { type: "digest", to, ranges: openDigest(this.#catalog) };
   }
 
-  /** The newest record of a peer, as it is sent to others. Undefined if there is none, or if this node has silenced the peer. */
+  /**
+   * The newest record of a peer, as it is sent to others. Undefined if there is none, or if this node has silenced the
+   * peer.
+   */
   newsOf(id: PeerId, now: Now): News | undefined {
     if (id === this.#catalog.selfId) return { type: "entry", ageMs: 0, signed: this.#local.signed };
     const record = this.#catalog.record(id);
@@ -127,7 +138,11 @@ export class Gossip {
 
   // ── News ──
 
-  /** Returns what `take` would do with news, before its signature is verified. @throws DecodeError */
+  /**
+   * Returns what `take` would do with news, before its signature is verified.
+   *
+   * @throws DecodeError
+   */
   classify(news: UnverifiedNews, now: Now): NewsVerdict {
     if (news.type === "departure") {
       return this.#catalog.evaluateDeparture(news.departure.id, news.departure.startMs, news.ageMs, now);
@@ -138,7 +153,8 @@ export class Gossip {
   }
 
   /**
-   * Applies news after `classify`. Verifies signatures only for the verdicts `news` and `self`, because the other ones change nothing.
+   * Applies news after `classify`. Verifies signatures only for the verdicts `news` and `self`, because the other ones
+   * change nothing.
    * @throws DecodeError
    */
   take(from: PeerId, news: UnverifiedNews, verdict: NewsVerdict, now: Now): GossipEffect[] {
@@ -205,7 +221,8 @@ export class Gossip {
     }
     this.#counters.entriesKnown += 1;
     if (reason === "known") return this.#refreshAge(from, id, news.ageMs, now);
-    // The sender has an older record, so it gets ours. A peer that restarted with a clock that is behind learns in this way that it must catch up.
+    // The sender has an older record, so it gets ours. A peer that restarted with a clock that is behind learns in this
+    // way that it must catch up.
     return this.newsOf(id, now) === undefined ? [] : [{ type: "tell", to: from, id }];
   }
 
@@ -223,7 +240,10 @@ export class Gossip {
     return { type: "rival", above, addresses };
   }
 
-  /** Records which run of the neighbour is at the other end. This counts even if the entry is rejected, because the previous run is over in any case. */
+  /**
+   * Records which run of the neighbour is at the other end. This counts even if the entry is rejected, because the
+   * previous run is over in any case.
+   */
   #recordPeerRun(from: PeerId, bytes: Uint8Array): void {
     const { id, version } = peekEntry(bytes);
     if (id === from && this.#init.isNeighbour(id)) this.#linkedLives.set(id, version.startMs);
@@ -236,7 +256,11 @@ export class Gossip {
 
   // ── Ourselves, and time ──
 
-  /** Changes our own entry in one signed update. @throws `too-large` */
+  /**
+   * Changes our own entry in one signed update.
+   *
+   * @throws `too-large`
+   */
   change(content: Partial<LocalContent>, now: Now): GossipEffect[] {
     return this.#setAndSpreadOwnEntry(this.#local.change(now.wallMs, content));
   }
@@ -246,7 +270,10 @@ export class Gossip {
     return this.#setAndSpreadOwnEntry(this.#local.raiseAbove(other, now.wallMs));
   }
 
-  /** Records that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back. Called about once a second. */
+  /**
+   * Records that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back.
+   * Called about once a second.
+   */
   sweep(neighbours: readonly PeerId[], now: Now): GossipEffect[] {
     const aheadMs = this.#local.aheadMs(now.wallMs);
     const effects: GossipEffect[] = [];

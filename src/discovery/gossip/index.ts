@@ -1,4 +1,7 @@
-/** Gossip keeps the catalogs of neighbours in sync: the messages, the links that carry them, and the handling of incoming news. */
+/**
+ * Gossip keeps the catalogs of neighbours in sync: the messages, the links that carry them, and the handling of
+ * incoming news.
+ */
 export { ClockDrift } from "./clock-drift.ts";
 export { type DiscoveryCounters, newCounters } from "./counters.ts";
 export { DuplicateIdentity, type KeyConflict } from "./duplicate-identity.ts";

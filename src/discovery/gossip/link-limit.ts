@@ -59,8 +59,9 @@ export class LinkLimit {
   }
 
   /**
-   * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find other neighbours.
-   * They leave once they have enough, so no peer is cut off. Version 0.1.0 peers do not support the request, so their links are closed.
+   * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find
+   * other neighbours. They leave once they have enough, so no peer is cut off. Version 0.1.0 peers do not support the
+   * request, so their links are closed.
    */
   #askSurplusToLeave(): void {
     const { links, random, nowMs, linksMax } = this.#init;

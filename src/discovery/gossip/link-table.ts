@@ -7,19 +7,28 @@ import { NewsBatcher } from "./news-batcher.ts";
 
 /** How long a surplus link between two peers is still read. The peer may have sent frames on it. */
 const RETIRED_MS = 500;
-/** A link of this age is replaced by a newer one that the same side has dialled. That side has probably lost the older one. */
+/**
+ * A link of this age is replaced by a newer one that the same side has dialled. That side has probably lost the older
+ * one.
+ */
 const SETTLED_MS = 2_000;
 
 /** An open link to a peer, and the news queued for it. */
 export class Neighbour {
   readonly link: Link;
   readonly upMs: number;
-  /** The peers whose newest records are sent next. Only ids wait, so a slow neighbour costs little memory and gets no outdated entries. */
+  /**
+   * The peers whose newest records are sent next. Only ids wait, so a slow neighbour costs little memory and gets no
+   * outdated entries.
+   */
   readonly pending = new Set<PeerId>();
   isBlocked = false;
   /** When news was last sent to it. */
   sentMs = 0;
-  /** When we asked it to leave. A bootstrap node accepts every newcomer, and asks surplus neighbours to leave once they have other links. */
+  /**
+   * When we asked it to leave. A bootstrap node accepts every newcomer, and asks surplus neighbours to leave once they
+   * have other links.
+   */
   askedToLeaveMs: number | undefined;
   /** Whether it has asked us to leave. */
   hasAskedUsToLeave = false;
@@ -38,7 +47,11 @@ export interface LinkTableOwner {
   /** The newest record of a peer, as it is sent to others. */
   newsOf(id: PeerId): News | undefined;
   onUp(neighbour: Neighbour): void;
-  /** Called when the last link to this peer has closed. @param livedMs - how long it was open */
+  /**
+   * Called when the last link to this peer has closed.
+   *
+   * @param livedMs - how long it was open
+   */
   onDown(id: PeerId, close: LinkClose, livedMs: number): void;
   /** @throws DecodeError, which closes the link */
   onFrame(link: Link, kind: number, payload: Uint8Array): void;
@@ -95,7 +108,11 @@ export class LinkTable {
     return this.#sorted;
   }
 
-  /** Takes a link that is up, whichever side has dialled it. Starts it in this tick, as `Link.start` requires. @param start - replaces `Link.start` */
+  /**
+   * Takes a link that is up, whichever side has dialled it. Starts it in this tick, as `Link.start` requires.
+   *
+   * @param start - replaces `Link.start`
+   */
   adopt(link: Link, start = (handlers: LinkHandlers): void => link.start(handlers)): void {
     const neighbour = new Neighbour(link, this.#nowMs());
     const existing = this.#neighbours.get(link.remoteId);
@@ -124,10 +141,12 @@ export class LinkTable {
   }
 
   /**
-   * Whether a new link replaces the existing one. Both ends must choose the same link, although the two can come up in a different order at each end.
+   * Whether a new link replaces the existing one. Both ends must choose the same link, although the two can come up in
+   * a different order at each end.
    *
-   * A direct link beats a relayed one. Otherwise the link that the lower id has dialled stays. Of two links from the same side the key material decides,
-   * because both ends share it. But an existing link that is older than `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
+   * A direct link beats a relayed one. Otherwise the link that the lower id has dialled stays. Of two links from the
+   * same side the key material decides, because both ends share it. But an existing link that is older than
+   * `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
    */
   #prefersNewLink(link: Link, existing: Neighbour): boolean {
     if ((link.relay === undefined) !== (existing.link.relay === undefined)) return link.relay === undefined;

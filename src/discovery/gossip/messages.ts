@@ -35,15 +35,24 @@ const dialBackResult: Field<DialBackResult> = field.converted(
   (rows) => new Map(rows.map(({ address, isReached }) => [address, isReached])),
 );
 
-/** The frames on a discovery link. Unknown kinds are ignored, because a newer peer may send more. A row with only a kind is encoded by hand below. */
+/**
+ * The frames on a discovery link. Unknown kinds are ignored, because a newer peer may send more. A row with only a kind
+ * is encoded by hand below.
+ */
 export const GOSSIP_FRAMES = {
-  /** See `encodeNews`. The receiver gets a different type than the sender passes, because it has not verified the signatures yet. */
+  /**
+   * See `encodeNews`. The receiver gets a different type than the sender passes, because it has not verified the
+   * signatures yet.
+   */
   news: { kind: 16 },
   /** See `encodeDigest`. Each range and item is checked against the one before it. */
   digest: { kind: 17 },
   /** Asks for the records of these peers. */
   want: exact(18, field.list(peer, LIMITS.frameEntriesMax)),
-  /** A neighbour's hint that it has lost its link to a peer, and can no longer reach it. The receiver must check this itself. */
+  /**
+   * A neighbour's hint that it has lost its link to a peer, and can no longer reach it. The receiver must check this
+   * itself.
+   */
   suspect: exact(19, {
     id: peer,
     /** The newest version that the sender knows. A receiver with a newer one ignores the hint. */
@@ -75,7 +84,10 @@ export const FEATURE = {
 /** The features of this version of mosaik. */
 export const FEATURES = FEATURE.leave | FEATURE.dialBack | FEATURE.admission;
 
-/** A record of one peer as it is sent to others. `ageMs` is the time since the peer's last sign of life, or since its departure. */
+/**
+ * A record of one peer as it is sent to others. `ageMs` is the time since the peer's last sign of life, or since its
+ * departure.
+ */
 export type News =
   | { readonly type: "entry"; readonly ageMs: number; readonly signed: SignedEntry }
   | { readonly type: "departure"; readonly ageMs: number; readonly departure: Departure };
@@ -146,7 +158,11 @@ export function encodeDigest(ranges: readonly DigestRange[]): Uint8Array {
   return writer.finish();
 }
 
-/** Ranges must ascend and be disjoint, and so must the items in them. @throws DecodeError */
+/**
+ * Ranges must ascend and be disjoint, and so must the items in them.
+ *
+ * @throws DecodeError
+ */
 export function decodeDigest(payload: Uint8Array): DigestRange[] {
   const reader = new ByteReader(payload);
   const ranges: DigestRange[] = [];
@@ -185,14 +201,20 @@ function readItems(reader: ByteReader, after: UniqueId, upTo: UniqueId, max: num
   return items;
 }
 
-/** The tickets of a peer that reveals nothing else until it has checked the other side. TLS has proved whose they are. */
+/**
+ * The tickets of a peer that reveals nothing else until it has checked the other side. TLS has proved whose they are.
+ */
 export function encodeTickets(tickets: readonly Ticket[]): Uint8Array {
   const writer = new ByteWriter(1024);
   writeTickets(writer, sortedTickets(tickets));
   return writer.finish();
 }
 
-/** Ignores further bytes, so that later versions can add fields. @throws DecodeError */
+/**
+ * Ignores further bytes, so that later versions can add fields.
+ *
+ * @throws DecodeError
+ */
 export function decodeTickets(payload: Uint8Array): readonly Ticket[] {
   if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets exceed the size limit");
   return readTickets(new ByteReader(payload));
@@ -201,7 +223,10 @@ export function decodeTickets(payload: Uint8Array): readonly Ticket[] {
 /** The flag of a hello whose sender sends nothing until it has checked the dialler. */
 const IS_EVALUATING = 1;
 
-/** The payload of a hello: our wall clock, and flags if one is set. Receivers ignore further bytes, so later versions can add fields. */
+/**
+ * The payload of a hello: our wall clock, and flags if one is set. Receivers ignore further bytes, so later versions
+ * can add fields.
+ */
 export function encodeDiscoveryHello(wallMs: number, isEvaluating = false): Uint8Array {
   const writer = new ByteWriter(16).varint(wallMs);
   return (isEvaluating ? writer.u8(IS_EVALUATING) : writer).finish();

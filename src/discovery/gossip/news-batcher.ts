@@ -3,7 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import type { LinkTable, LinkTableOwner, Neighbour } from "./link-table.ts";
 import { encodeNews, FRAME, type News, newsBytes } from "./messages.ts";
 
-/** The size of a frame of news. Small frames show early that a peer reads slowly, and hold up later frames for a short time only. */
+/**
+ * The size of a frame of news. Small frames show early that a peer reads slowly, and hold up later frames for a short
+ * time only.
+ */
 const NEWS_FRAME_BYTES = 64 * 1024;
 const NEWS_FRAME_ITEMS = 64;
 /**
@@ -120,7 +123,10 @@ export class NewsBatcher {
     this.#spreading = { timer, atMs, isNews };
   }
 
-  /** Sends news to those that have waited longest, a third of all neighbours at most. A neighbour that does not read gets its news in `onDrain`. */
+  /**
+   * Sends news to those that have waited longest, a third of all neighbours at most. A neighbour that does not read
+   * gets its news in `onDrain`.
+   */
   #flushSomeNeighbours(): void {
     const waiting = this.#neighbours
       .all()

@@ -5,7 +5,8 @@ const SCHEME = /^([a-z][a-z0-9+.-]*:\/\/)(.*)$/is;
 const PORT = /^:?(\d{1,5})$/;
 
 /**
- * Explains why a text is not a valid address, and how to write it. The result continues the sentence "must be `host:port`".
+ * Explains why a text is not a valid address, and how to write it. The result continues the sentence "must be
+ * `host:port`".
  *
  * The part before an `@` is never shown, because a URL has its password there.
  */

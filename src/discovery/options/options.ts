@@ -19,7 +19,11 @@ export function asList<T>(value: OneOrMore<T> | undefined): readonly T[] {
   return Array.isArray(value) ? (value as readonly T[]) : [value as T];
 }
 
-/** Checks tags, sorts them and drops duplicates. @throws `bad-option` with the option's name */
+/**
+ * Checks tags, sorts them and drops duplicates.
+ *
+ * @throws `bad-option` with the option's name
+ */
 export function checkTags(value: unknown, option = "tags"): readonly string[] {
   const tags = checkTexts(value, option);
   for (const tag of tags) {
@@ -77,7 +81,11 @@ export function checkPeerRule(rule: unknown, more: readonly string[], policy: Lo
   throw badOption("minimumOf", `must be a number of peers, got ${kindOf(minimumOf)}`);
 }
 
-/** Checks the argument of `advertise`. @throws `bad-option` */
+/**
+ * Checks the argument of `advertise`.
+ *
+ * @throws `bad-option`
+ */
 export function checkAdvertisement(change: unknown, logger: Logger): void {
   const known = ["addTags", "removeTags", "attributes"];
   checkSpelling(change, "change", known);
@@ -112,8 +120,9 @@ export function isRendezvous(item: BootstrapOption): item is RendezvousItem {
 }
 
 /**
- * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, functions that return such addresses, `mdns` and `dht`. One text may hold
- * several, separated by commas, spaces or newlines, as is common in files and manifests. Duplicates are dropped.
+ * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, functions that return such addresses, `mdns` and
+ * `dht`. One text may hold several, separated by commas, spaces or newlines, as is common in files and manifests.
+ * Duplicates are dropped.
  * @throws `bad-option` with the option's name
  */
 export function checkBootstrap(value: unknown): readonly BootstrapOption[] {
@@ -150,7 +159,11 @@ function rendezvousItems(words: readonly string[]): readonly RendezvousItem[] {
   return items;
 }
 
-/** Parses addresses as `checkBootstrap` does, but takes no functions and any number. @throws `bad-option` */
+/**
+ * Parses addresses as `checkBootstrap` does, but takes no functions and any number.
+ *
+ * @throws `bad-option`
+ */
 export function parseAddresses(value: unknown, option: string): readonly BootstrapAddress[] {
   const wanted = new Map<string, BootstrapAddress>();
   for (const given of splitAddresses(value, option)) {
@@ -163,7 +176,11 @@ export function parseAddresses(value: unknown, option: string): readonly Bootstr
   return [...wanted.values()];
 }
 
-/** Splits texts into addresses. An empty text, such as an empty environment variable, has none. @throws `bad-option` */
+/**
+ * Splits texts into addresses. An empty text, such as an empty environment variable, has none.
+ *
+ * @throws `bad-option`
+ */
 export function splitAddresses(value: unknown, option: string): readonly string[] {
   return checkTexts(value, option).flatMap((text) => text.split(/[\s,]+/).filter((part) => part !== ""));
 }

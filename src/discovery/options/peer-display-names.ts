@@ -7,8 +7,8 @@ export interface NamedPeer {
 }
 
 /**
- * Display names that tell these peers apart, by id. The default name is the host's, so several peers often share one. They get their
- * port (`web:7001`), or a short id (`web#3fa9c01b2e`) if the ports do not differ either.
+ * Display names that tell these peers apart, by id. The default name is the host's, so several peers often share one.
+ * They get their port (`web:7001`), or a short id (`web#3fa9c01b2e`) if the ports do not differ either.
  */
 export function labelPeers(peers: Iterable<NamedPeer>): ReadonlyMap<string, string> {
   const byName = new Map<string, NamedPeer[]>();

@@ -20,21 +20,30 @@ export type Peer = {
 };
 
 /**
- * Tests what a peer runs, for use in `where` and `prefer`. Peers advertise only hashes of names, so you can test for a name but not list them. Like tags,
- * the answers are the peer's own claims, so use tickets for access control.
+ * Tests what a peer runs, for use in `where` and `prefer`. Peers advertise only hashes of names, so you can test for a
+ * name but not list them. Like tags, the answers are the peer's own claims, so use tickets for access control.
  *
- * The answers describe the moment at which the `Peer` object was created. `discovery.get(peer.id)` returns a current one.
+ * The answers describe the moment at which the `Peer` object was created. `discovery.get(peer.id)` returns a current
+ * one.
  *
  * `produces` and `serves` take a name or a definition, and `hasJoined` ignores observers. Rules run again when the peer
  * opens or closes one of these, but `discovery.events` emits no `changed`, so put the test into `where` to get `joined`
  * and `left`.
  */
 export const Peer = {
-  /** Whether the peer has a producer of this stream. @throws `bad-option` for a copy of a peer */
+  /**
+   * Whether the peer has a producer of this stream.
+   *
+   * @throws `bad-option` for a copy of a peer
+   */
   produces(peer: Peer, stream: string | { readonly name: string }): boolean {
     return advertises(peer, "streams", "stream", typeof stream === "object" ? stream?.name : stream);
   },
-  /** Whether the peer serves this service. @throws `bad-option` for a copy of a peer */
+  /**
+   * Whether the peer serves this service.
+   *
+   * @throws `bad-option` for a copy of a peer
+   */
   serves(peer: Peer, service: string | { readonly name: string }): boolean {
     return advertises(peer, "services", "service", typeof service === "object" ? service?.name : service);
   },
@@ -53,8 +62,8 @@ const ACTIVITY_KINDS = ["groups", "streams", "services"] as const;
 type ActivityKind = (typeof ACTIVITY_KINDS)[number];
 
 /**
- * The key of a function on each peer that answers for its activities. It is not enumerable, so peers still clone, compare and serialize as plain data. The
- * symbol is global, because `Peer` may come from another copy of the package.
+ * The key of a function on each peer that answers for its activities. It is not enumerable, so peers still clone,
+ * compare and serialize as plain data. The symbol is global, because `Peer` may come from another copy of the package.
  */
 const ADVERTISES = Symbol.for("mosaik.peer/1");
 
@@ -136,7 +145,9 @@ export function describePeer(
   return address === undefined ? name : `${name} at ${address}`;
 }
 
-/** A set whose methods `add`, `delete` and `clear` throw. `Object.freeze` alone does not protect the content of a set. */
+/**
+ * A set whose methods `add`, `delete` and `clear` throw. `Object.freeze` alone does not protect the content of a set.
+ */
 function frozenSet(items: readonly string[]): ReadonlySet<string> {
   const refuse = (): never => {
     throw new TypeError("the tags of a peer are read-only");

@@ -42,22 +42,32 @@ export interface TicketValidator {
   prepare?(): Promise<void>;
   /** Briefly describes the holder of an accepted ticket, for `mosaik status`. */
   describe?(ticket: Ticket): string;
-  /** A problem that does not keep it from accepting tickets yet, such as keys that cannot be renewed. The node logs it at most once an hour. */
+  /**
+   * A problem that does not keep it from accepting tickets yet, such as keys that cannot be renewed. The node logs it
+   * at most once an hour.
+   */
   warning?(): string | undefined;
 }
 
 const OBJECTION = Symbol.for("mosaik.ticket-objection");
 
 /**
- * Thrown by a validator to reject a ticket with a reason, or to report that it cannot decide yet. The message appears in logs and
- * problems, so it must not contain secrets. Any other error also rejects the ticket, but its message is not shown.
+ * Thrown by a validator to reject a ticket with a reason, or to report that it cannot decide yet. The message appears
+ * in logs and problems, so it must not contain secrets. Any other error also rejects the ticket, but its message is not
+ * shown.
  */
 export class TicketObjection extends Error {
   override readonly name = "TicketObjection";
-  /** True if the validator cannot decide yet, for example because its key server is down. False if it rejects the ticket. */
+  /**
+   * True if the validator cannot decide yet, for example because its key server is down. False if it rejects the
+   * ticket.
+   */
   readonly isUndecided: boolean;
 
-  /** The message appears in logs, so it must not contain secrets. With `isUndecided`, the previous decision about the ticket stands. */
+  /**
+   * The message appears in logs, so it must not contain secrets. With `isUndecided`, the previous decision about the
+   * ticket stands.
+   */
   constructor(message: string, { isUndecided = false, ...options }: { isUndecided?: boolean; cause?: unknown } = {}) {
     super(message, options);
     this.isUndecided = isUndecided;
@@ -82,8 +92,8 @@ export type AdmissionRule = PeerRule & TicketRule;
 /**
  * A ticket, or a function that issues one for this node's id. The function is called again before its ticket `expires`.
  *
- * `Network.create` waits indefinitely for a function in `tickets`, so add a timeout to yours. An `update` that is fetching tickets delays later
- * updates by up to 30 seconds.
+ * `Network.create` waits indefinitely for a function in `tickets`, so add a timeout to yours. An `update` that is
+ * fetching tickets delays later updates by up to 30 seconds.
  */
 export type TicketSource = Ticket | ((self: PeerId) => Ticket | Promise<Ticket>);
 
@@ -163,7 +173,11 @@ export function checkTicketSources(value: unknown, option = "tickets"): readonly
   );
 }
 
-/** As `checkTicketSources`, but rejects functions. @throws `bad-option` */
+/**
+ * As `checkTicketSources`, but rejects functions.
+ *
+ * @throws `bad-option`
+ */
 export function checkTickets(value: readonly Ticket[] | undefined, option = "tickets"): readonly Ticket[] {
   return checkTicketSources(value, option).map((ticket) => checkTicket(ticket, option));
 }
@@ -205,6 +219,7 @@ function checkTicket(value: unknown, option: string): Ticket {
     throw badOption(option, `has a ticket of more than ${LIMITS.ticketBytesMax} bytes`);
   }
   const ticket = { class: ticketClass, data: Uint8Array.from(data) };
-  // Applications written for 0.1.0 may have a field of this name with another meaning, so anything but a date is ignored.
+  // Applications written for 0.1.0 may have a field of this name with another meaning, so anything but a date is
+  // ignored.
   return Object.freeze(types.isDate(expires) && !Number.isNaN(expires.getTime()) ? { ...ticket, expires } : ticket);
 }

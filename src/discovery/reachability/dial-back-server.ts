@@ -10,7 +10,10 @@ const EACH_MS = 1_000;
 const ADDRESSES_MAX = 8;
 /** The same while others wait. So a requester delays them for 2 s at most. */
 const ADDRESSES_IN_TURN = 2;
-/** The result for each address is decided after this time, which is longer than a dial may take, so timing does not reveal what is at the address. */
+/**
+ * The result for each address is decided after this time, which is longer than a dial may take, so timing does not
+ * reveal what is at the address.
+ */
 const EVALUATED_MS = 3_500;
 /** The number of dials that may be in flight. */
 const IN_FLIGHT_MAX = 8;
@@ -40,10 +43,12 @@ interface DialBackRequest {
 /**
  * Dials neighbours that ask for it, and reports which of their addresses are reachable.
  *
- * Only addresses in the neighbour's signed entry are dialled. A malicious peer can sign the address of another host, to scan the
- * ports of that host through this node. So the answer is "not reached" both for a closed port and for another program.
+ * Only addresses in the neighbour's signed entry are dialled. A malicious peer can sign the address of another host, to
+ * scan the ports of that host through this node. So the answer is "not reached" both for a closed port and for another
+ * program.
  *
- * For the same reason, this node dials slowly, and its answer takes equally long for a closed port, an unresponsive one and a different service.
+ * For the same reason, this node dials slowly, and its answer takes equally long for a closed port, an unresponsive one
+ * and a different service.
  */
 export class DialBackServer {
   readonly #init: DialBackServerInit;

@@ -8,7 +8,10 @@ const NEIGHBOURS = 2;
 const ADDRESSES_MAX = 8;
 /** The wait before the first question, after the start and after a change of addresses. */
 const FIRST_MS = 3_000;
-/** With more peers than this, a node waits `FIRST_MS` more for each `PEERS_PER_WAIT` peers, and asks one neighbour at a time. */
+/**
+ * With more peers than this, a node waits `FIRST_MS` more for each `PEERS_PER_WAIT` peers, and asks one neighbour at a
+ * time.
+ */
 const PEERS_MAX = 32;
 const PEERS_PER_WAIT = 16;
 /** A network with at most this many peers forms immediately, so a node does not wait until no more join. */
@@ -19,9 +22,15 @@ const AGAIN = { firstMs: 15_000, maxMs: 60_000 };
 const REACHED_MS = 900_000;
 /** Each address must have failed this many times before the problem is reported. */
 const FAILURES_MIN = 2;
-/** A neighbour that has reached an address still counts as reaching it after this many failures. It may be busy, or the network slow. */
+/**
+ * A neighbour that has reached an address still counts as reaching it after this many failures. It may be busy, or the
+ * network slow.
+ */
 const FORGIVEN_AFTER_SUCCESS = 2;
-/** An address counts as not reached if this many times as many neighbours fail as succeed. One that succeeds may lie, or run on the same host. */
+/**
+ * An address counts as not reached if this many times as many neighbours fail as succeed. One that succeeds may lie, or
+ * run on the same host.
+ */
 const OUTVOTED_BY = 4;
 /** The answers that are kept for each address. */
 const ANSWERS_MAX = 8;
@@ -47,7 +56,10 @@ export interface ReachabilityInit {
 
 /** The last answer of one neighbour about one address. */
 interface Answer {
-  /** Failures in a row. A success sets it to `-FORGIVEN_AFTER_SUCCESS`, and the neighbour counts as reaching the address while it is <= 0. */
+  /**
+   * Failures in a row. A success sets it to `-FORGIVEN_AFTER_SUCCESS`, and the neighbour counts as reaching the address
+   * while it is <= 0.
+   */
   readonly failures: number;
   readonly atUs: number;
 }
@@ -58,8 +70,9 @@ type Answers = Map<PeerId, Answer>;
 /**
  * Finds out whether other nodes reach this one at its addresses.
  *
- * A node behind NAT, or in a container, can dial others and has links, yet other nodes may not reach it. So it asks random neighbours to dial its
- * addresses. If none succeeds, the node has the problem `unreachable`. A neighbour may lie, so four that fail outvote one that succeeds.
+ * A node behind NAT, or in a container, can dial others and has links, yet other nodes may not reach it. So it asks
+ * random neighbours to dial its addresses. If none succeeds, the node has the problem `unreachable`. A neighbour may
+ * lie, so four that fail outvote one that succeeds.
  */
 export class Reachability {
   readonly #init: ReachabilityInit;
@@ -75,14 +88,20 @@ export class Reachability {
   /** The descriptions of the relays that this node has, or had last. */
   #relays: readonly string[] = [];
   #hasLostRelays = false;
-  /** Until when the loss is a problem even if some neighbours reach this node, because other peers were linked only through a relay. */
+  /**
+   * Until when the loss is a problem even if some neighbours reach this node, because other peers were linked only
+   * through a relay.
+   */
   #relayNeededUntilUs = 0;
 
   constructor(init: ReachabilityInit) {
     this.#init = init;
   }
 
-  /** Sorts the addresses of this node for its entry: those that neighbours reach come first. New addresses are asked about soon. */
+  /**
+   * Sorts the addresses of this node for its entry: those that neighbours reach come first. New addresses are asked
+   * about soon.
+   */
   order(addresses: readonly string[]): readonly string[] {
     const isNew = addresses.some((address) => !this.#verdicts.has(address));
     if (isNew || addresses.length !== this.#verdicts.size) this.#onAddressesChange(addresses);
@@ -97,7 +116,10 @@ export class Reachability {
     return `this node has lost its connection to its last relay, ${this.#relays.join(" and ")}; ${fix}`;
   }
 
-  /** @param relays - their descriptions @param wereUsed - whether this node had relayed links */
+  /**
+   * @param relays - their descriptions
+   * @param wereUsed - whether this node had relayed links
+   */
   onRelaysChange(relays: readonly string[], wereUsed: boolean): void {
     this.#hasLostRelays = relays.length === 0;
     if (relays.length > 0) this.#relays = relays;
@@ -166,7 +188,8 @@ export class Reachability {
   }
 
   /**
-   * Waits until no more peers join, and then asks. Otherwise the dials would slow down the handshakes of a network that is forming.
+   * Waits until no more peers join, and then asks. Otherwise the dials would slow down the handshakes of a network that
+   * is forming.
    *
    * @param before - the number of peers at the last check
    */

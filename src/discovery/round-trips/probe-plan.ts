@@ -6,7 +6,9 @@ const RETRY_MS = { firstMs: 1_000, maxMs: 30_000 };
 const REFRESH_MS = 30_000;
 /** With many peers the time is at least this long for each of them. So a node sends at most 40 probes a second. */
 const REFRESH_MS_PER_PEER = 25;
-/** First probes are spread over this time, so that nodes that start together do not probe the same peer simultaneously. */
+/**
+ * First probes are spread over this time, so that nodes that start together do not probe the same peer simultaneously.
+ */
 const SPREAD_MS = 50;
 
 /** When a peer is probed next. */
@@ -21,7 +23,10 @@ interface Planned {
   due: Due | undefined;
 }
 
-/** Whether users are notified of a measurement: the first one, and each that differs from the last reported one by more than a fifth and a millisecond. */
+/**
+ * Whether users are notified of a measurement: the first one, and each that differs from the last reported one by more
+ * than a fifth and a millisecond.
+ */
 export function isNewRoundTrip(reportedMs: number | undefined, measuredMs: number): boolean {
   if (reportedMs === undefined) return true;
   const differenceMs = Math.abs(measuredMs - reportedMs);
@@ -29,7 +34,8 @@ export function isNewRoundTrip(reportedMs: number | undefined, measuredMs: numbe
 }
 
 /**
- * Decides which peer to probe, and when. Each peer has one probe at a time, and at most `LIMITS.probesMax` are in flight.
+ * Decides which peer to probe, and when. Each peer has one probe at a time, and at most `LIMITS.probesMax` are in
+ * flight.
  *
  * Pure: callers pass time and randomness in.
  */

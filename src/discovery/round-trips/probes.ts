@@ -36,7 +36,8 @@ export class ProbeEnded extends Error {
 /**
  * Measures the round trip over a new link, and closes the link. Must be called in the tick in which the link came up.
  *
- * @param signal - its abort destroys the link @returns the shortest round trip, in ms with fractions
+ * @param signal - its abort destroys the link
+ * @returns the shortest round trip, in ms with fractions
  * @throws ProbeEnded
  */
 export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Promise<number> {
@@ -69,7 +70,10 @@ export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Prom
   });
 }
 
-/** Answers the probes of other nodes, on at most `LIMITS.probeLinksMax` links at a time, with at most `LIMITS.probePingsMax` pings on each. */
+/**
+ * Answers the probes of other nodes, on at most `LIMITS.probeLinksMax` links at a time, with at most
+ * `LIMITS.probePingsMax` pings on each.
+ */
 export class ProbeServer {
   readonly #scope: Scope;
   readonly #links = new Set<Link>();

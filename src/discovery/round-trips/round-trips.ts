@@ -9,7 +9,10 @@ import { measureLink, PROBE_PROTOCOL, ProbeEnded, ProbeServer } from "./probes.t
 
 /** The time limit for the dial and the pings of one probe. */
 const PROBE_TIMEOUT_MS = 10_000;
-/** A peer is too far after this many measurements in a row above the node's limit, `CONFIRM_MS` apart. So a spike of under 10 s has no effect. */
+/**
+ * A peer is too far after this many measurements in a row above the node's limit, `CONFIRM_MS` apart. So a spike of
+ * under 10 s has no effect.
+ */
 const SLOW_PROBES = 3;
 const CONFIRM_MS = 5_000;
 
@@ -49,10 +52,11 @@ interface Need {
 }
 
 /**
- * Measures the round trips to other peers, but only while a caller of `measure` or the node's limit needs them. Always answers the probes of other nodes.
+ * Measures the round trips to other peers, but only while a caller of `measure` or the node's limit needs them. Always
+ * answers the probes of other nodes.
  *
- * With the node's limit, a peer is too far after three measurements above it, 5 seconds apart, and one result within it brings the peer back. A peer
- * is measured about every 30 seconds.
+ * With the node's limit, a peer is too far after three measurements above it, 5 seconds apart, and one result within it
+ * brings the peer back. A peer is measured about every 30 seconds.
  */
 export class RoundTrips {
   readonly #init: RoundTripsInit;
@@ -89,8 +93,8 @@ export class RoundTrips {
   }
 
   /**
-   * Sets the `maxRttMs` of the whole node, and measures all peers now and for as long as it is finite. An excluded peer stays excluded if its last
-   * measurement also exceeds the new limit.
+   * Sets the `maxRttMs` of the whole node, and measures all peers now and for as long as it is finite. An excluded peer
+   * stays excluded if its last measurement also exceeds the new limit.
    */
   limit(maxRttMs: number): void {
     if (maxRttMs === this.#limitMs) return;

@@ -6,7 +6,10 @@ const ITEMS_MAX = 32;
 const LEVELS_MAX = 4;
 const CAUSES_MAX = 8;
 const REPORTED_FIELDS_MAX = 8;
-/** Fields of Node's errors that are logged with the message. Other fields are omitted because they may contain application data. */
+/**
+ * Fields of Node's errors that are logged with the message. Other fields are omitted because they may contain
+ * application data.
+ */
 const FACTS = ["code", "errno", "syscall", "path", "dest", "hostname", "address", "port"];
 /** Fields of a `MosaikError` that are logged. Payloads in `details` are not enumerable, so they are left out. */
 const OWN_FACTS = ["code", "outcome", "details"];

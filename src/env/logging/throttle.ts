@@ -11,7 +11,10 @@ export class Throttle {
     this.#intervalMs = intervalMs;
   }
 
-  /** Returns undefined if the message passed less than an interval ago. Otherwise it passes, with the number of times that it was skipped since. */
+  /**
+   * Returns undefined if the message passed less than an interval ago. Otherwise it passes, with the number of times
+   * that it was skipped since.
+   */
   pass(message: string): { readonly skipped: number } | undefined {
     const nowMs = this.#clock.monotonicMs();
     const last = this.#messages.get(message);

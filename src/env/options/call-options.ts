@@ -3,7 +3,9 @@ import { type Logger, silentLogger } from "../logging/logger.ts";
 import { checkFields, kindOf } from "./checks.ts";
 import { nearestName } from "./spelling.ts";
 
-/** Unknown options are logged once. This is for released methods, because applications pass one object to several calls. */
+/**
+ * Unknown options are logged once. This is for released methods, because applications pass one object to several calls.
+ */
 export interface LogUnknown {
   readonly method: string;
   readonly logger: Logger;
@@ -39,7 +41,9 @@ export function checkOptions(options: unknown, known: readonly string[], policy:
   }
 }
 
-/** The logging part of `checkOptions`, for methods that have never rejected a mistake, or that have dedicated checks. */
+/**
+ * The logging part of `checkOptions`, for methods that have never rejected a mistake, or that have dedicated checks.
+ */
 export function logUnknownOptions(options: unknown, known: readonly string[], policy: LogUnknown): void {
   if (typeof options !== "object" || options === null) return;
   for (const field of Object.keys(options)) {

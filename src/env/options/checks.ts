@@ -64,7 +64,11 @@ export function checkBoolean(option: string, value: unknown): boolean {
   throw badOption(option, `must be true or false, got ${kindOf(value)}`);
 }
 
-/** Accepts no string. For an option that may come from the environment, call `parseNumber` first. @throws `bad-option` */
+/**
+ * Accepts no string. For an option that may come from the environment, call `parseNumber` first.
+ *
+ * @throws `bad-option`
+ */
 export function checkInteger(option: string, value: unknown, min: number, max = Number.MAX_SAFE_INTEGER): number {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= min && value <= max) return value;
   const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
@@ -75,7 +79,11 @@ export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Validates a `timeoutMs` option. @throws `bad-option` */
+/**
+ * Validates a `timeoutMs` option.
+ *
+ * @throws `bad-option`
+ */
 export function checkTimeout(given: unknown): number {
   const timeoutMs = parseNumber(given);
   if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;

@@ -7,7 +7,11 @@ export function expectRule(): string {
   return `an integer from 1 to ${LIMITS.expectMax} (the number of members needed to form the group; more can join later)`;
 }
 
-/** Checks the `expect` of a node or a group. @throws `bad-option` */
+/**
+ * Checks the `expect` of a node or a group.
+ *
+ * @throws `bad-option`
+ */
 export function checkExpect(given: unknown): number | undefined {
   if (given === undefined) return undefined;
   const expect = parseNumber(given);

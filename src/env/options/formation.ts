@@ -6,7 +6,8 @@ import { kindOf, parseNumber } from "./checks.ts";
  *
  * - `allowed`: the default.
  * - `never`: it waits until it finds the group, so it cannot cause a split brain, however long a partition lasts.
- * - A number is the ordinal of a StatefulSet's pod. It means `allowed` below `expect`, and `never` otherwise. The lowest ordinals hold the votes.
+ * - A number is the ordinal of a StatefulSet's pod. It means `allowed` below `expect`, and `never` otherwise. The
+ *   lowest ordinals hold the votes.
  */
 export type Formation = "allowed" | "never" | number;
 

@@ -1,6 +1,6 @@
 /**
- * Suggests the name that was probably meant: `timeoutMs` for `timeout`, `bootstrap` for `bootstap`. Undefined if no name
- * is similar enough.
+ * Suggests the name that was probably meant: `timeoutMs` for `timeout`, `bootstrap` for `bootstap`. Undefined if no
+ * name is similar enough.
  */
 export function nearestName(given: string, names: Iterable<string>): string | undefined {
   const wanted = letters(given);

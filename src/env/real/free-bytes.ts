@@ -3,6 +3,7 @@ type VolumeStats = Readonly<{ bavail: number; blocks: number; bsize: number; frs
 
 /** The disk space available to this user. Undefined on the user-space file systems that report only zeros. */
 export function freeBytesOf({ bavail, blocks, bsize, frsize }: VolumeStats): number | undefined {
-  // Blocks are counted in `frsize`. On virtiofs, as in Docker Desktop, `bsize` is 256 times as large (nodejs/node#62277).
+  // Blocks are counted in `frsize`. On virtiofs, as in Docker Desktop, `bsize` is 256 times as large
+  // (nodejs/node#62277).
   return blocks > 0 ? bavail * (frsize || bsize) : undefined;
 }

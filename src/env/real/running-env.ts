@@ -11,8 +11,9 @@ let simulated: Env | undefined;
 let real: RunningEnv | undefined;
 
 /**
- * Returns the clock and timers of the running code. In a simulation they belong to the node whose event is running, so keep the result across an `await`.
- * In a real process, the timers last at most 24 days and do not keep the process alive, because no node cancels them.
+ * Returns the clock and timers of the running code. In a simulation they belong to the node whose event is running, so
+ * keep the result across an `await`. In a real process, the timers last at most 24 days and do not keep the process
+ * alive, because no node cancels them.
  */
 export function runningEnv(): RunningEnv {
   if (simulated !== undefined) return simulated;
@@ -26,7 +27,10 @@ export function runningEnv(): RunningEnv {
   return real;
 }
 
-/** Returns a whole `Env` for code that a node calls without passing one, such as a storage factory. Its timers keep the process alive. */
+/**
+ * Returns a whole `Env` for code that a node calls without passing one, such as a storage factory. Its timers keep the
+ * process alive.
+ */
 export function nodeEnv(): Env {
   return simulated ?? realEnv();
 }

@@ -3,7 +3,10 @@ import cryptoModule from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import { clearTimeout, setTimeout } from "node:timers";
 
-/** The tripwire detects simulated code that uses the real clock, I/O or randomness, and reports it to the running simulation. */
+/**
+ * The tripwire detects simulated code that uses the real clock, I/O or randomness, and reports it to the running
+ * simulation.
+ */
 export interface TripwireTarget {
   /** The simulated code used the real world. Called in that place, so a stack taken here names the caller. */
   onLeak(what: string): void;
@@ -139,7 +142,9 @@ function watch(name: string): (original: Callable) => unknown {
     };
 }
 
-/** Like `watch`, but a timer created inside a simulation is never armed, because it would fire during a different one. */
+/**
+ * Like `watch`, but a timer created inside a simulation is never armed, because it would fire during a different one.
+ */
 function watchTimer(name: string): (original: Callable) => unknown {
   return (original) =>
     function (this: unknown, ...args: unknown[]): unknown {

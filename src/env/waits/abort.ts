@@ -113,7 +113,8 @@ export async function withAnySignal<T>(
 }
 
 /**
- * Waits for the promise, or until the signal aborts. An abort does not stop the work behind the promise, which keeps nothing of this wait.
+ * Waits for the promise, or until the signal aborts. An abort does not stop the work behind the promise, which keeps
+ * nothing of this wait.
  *
  * @throws the reason of `signal`
  */

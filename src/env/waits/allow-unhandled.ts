@@ -5,8 +5,9 @@ import { MosaikError } from "../errors.ts";
  * crashes the process, and an application may ignore a call that failed because it closed the group. Callers that await
  * the promise still get the error.
  *
- * By default that covers `closed`, the caller's own abort, and `overloaded`. Commands, queries and collections exclude `overloaded`
- * (`mayStayUnhandledIn`), because an application that does not await its writes would otherwise lose them unnoticed.
+ * By default that covers `closed`, the caller's own abort, and `overloaded`. Commands, queries and collections exclude
+ * `overloaded` (`mayStayUnhandledIn`), because an application that does not await its writes would otherwise lose them
+ * unnoticed.
  *
  * A successful call costs only one extra promise, because this is on the hot path.
  */

@@ -9,8 +9,8 @@ export interface Backoff {
 }
 
 /**
- * The delay before the next attempt: a random time in a range that doubles with each failure, until it reaches `maxMs`. The lower bound stops growing
- * at half of `maxMs`, so that peers that failed together do not retry together.
+ * The delay before the next attempt: a random time in a range that doubles with each failure, until it reaches `maxMs`.
+ * The lower bound stops growing at half of `maxMs`, so that peers that failed together do not retry together.
  *
  * @param failures - the number of consecutive failures, from 1
  * @param random - omit it to always get the upper bound

@@ -66,7 +66,10 @@ export class ConditionWaits {
     });
   }
 
-  /** Calls `listener` after each change, until the returned function is called. Unlike a wait it does not count as awaited. */
+  /**
+   * Calls `listener` after each change, until the returned function is called. Unlike a wait it does not count as
+   * awaited.
+   */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

@@ -16,10 +16,12 @@ export const DEADLOCK = {
 };
 
 /**
- * Calls `report` once, if the same thing has blocked a wait for `LIMITS.deadlockAfterMs`. That is only a suspicion, because knowing who awaits
- * whom would take async hooks, which slow every promise of the host. Cancel the timer when the wait ends.
+ * Calls `report` once, if the same thing has blocked a wait for `LIMITS.deadlockAfterMs`. That is only a suspicion,
+ * because knowing who awaits whom would take async hooks, which slow every promise of the host. Cancel the timer when
+ * the wait ends.
  *
- * @param blocker - returns a value that changes with any progress, or undefined while the wait does not depend on this process
+ * @param blocker - returns a value that changes with any progress, or undefined while the wait does not depend on this
+ * process
  */
 export function watchForDeadlock(env: Pick<Env, "after">, blocker: () => unknown, report: () => void): Timer {
   let last: unknown;

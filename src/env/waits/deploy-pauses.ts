@@ -21,11 +21,13 @@ interface RefusedJob {
 }
 
 /**
- * Decides for one worker, on a member or a client, how long to postpone a job whose handler was refused because of a deploy. Failing the job would use
- * up its attempts within seconds, but postponing it forever would hide a real mistake.
+ * Decides for one worker, on a member or a client, how long to postpone a job whose handler was refused because of a
+ * deploy. Failing the job would use up its attempts within seconds, but postponing it forever would hide a real
+ * mistake.
  *
- * For example, a handler charges a card, and its `execute` throws `machine-failed` until its process is upgraded. The job waits half as long as it has
- * waited so far, and uses no attempt. From an hour after it was due, each try is a failure.
+ * For example, a handler charges a card, and its `execute` throws `machine-failed` until its process is upgraded. The
+ * job waits half as long as it has waited so far, and uses no attempt. From an hour after it was due, each try is a
+ * failure.
  */
 export class DeployPauses {
   readonly #clock: Pick<Clock, "monotonicUs" | "wallMs">;
@@ -56,7 +58,9 @@ export class DeployPauses {
     return Math.ceil(Math.min(Math.max(PAUSE_MS_MIN, waitedMs / 2), PAUSE_MS_MAX));
   }
 
-  /** @returns when the job was first refused. A job that does not fit is taken to have waited as long as the oldest one */
+  /**
+   * @returns when the job was first refused. A job that does not fit is taken to have waited as long as the oldest one
+   */
   #recordRefusal(key: string, nowMs: number): number {
     const jobs = this.#sinceMs;
     for (const [oldest, sinceMs] of jobs) {
@@ -69,7 +73,10 @@ export class DeployPauses {
   }
 }
 
-/** Also searches the causes, because ORMs and applications wrap errors. A `Rejection` is the handler's own decision, whatever caused it. */
+/**
+ * Also searches the causes, because ORMs and applications wrap errors. A `Rejection` is the handler's own decision,
+ * whatever caused it.
+ */
 function isDeployRefusal(thrown: unknown): boolean {
   try {
     let error = thrown;
@@ -83,7 +90,10 @@ function isDeployRefusal(thrown: unknown): boolean {
   return false;
 }
 
-/** A gateway reports `machine-failed` with a code that makes a client try another gateway, and names it only in the message. */
+/**
+ * A gateway reports `machine-failed` with a code that makes a client try another gateway, and names it only in the
+ * message.
+ */
 function isFromHaltedGateway(error: unknown): boolean {
   return MosaikError.is(error, "group-offline", "outcome-unknown") && error.message.includes("`machine-failed`");
 }

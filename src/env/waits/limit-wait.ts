@@ -12,8 +12,8 @@ export interface WaitingCall {
 }
 
 /**
- * Applies the `timeoutMs` of a public call that waits. `wait` gets one signal for both options, and must reject with its reason. That signal is
- * detached once `wait` has settled, so nothing that outlives the wait may keep it.
+ * Applies the `timeoutMs` of a public call that waits. `wait` gets one signal for both options, and must reject with
+ * its reason. That signal is detached once `wait` has settled, so nothing that outlives the wait may keep it.
  *
  * @throws `bad-option`, synchronously
  */

@@ -60,7 +60,10 @@ export class Scope {
     return this.#repeat(() => intervalMs, callback);
   }
 
-  /** Like `every`, for routine checks: they run at multiples of the interval, so that one wake-up of an idle process serves them all. */
+  /**
+   * Like `every`, for routine checks: they run at multiples of the interval, so that one wake-up of an idle process
+   * serves them all.
+   */
   everyAligned(intervalMs: number, callback: () => void): Timer {
     return this.#repeat(() => alignedDelayMs(this.#env.clock, intervalMs), callback);
   }

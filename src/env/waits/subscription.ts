@@ -34,7 +34,10 @@ export interface SubscriptionEnds<T> {
   readonly signal?: AbortSignal | undefined;
   /** Called once when the subscription ends, for whatever reason, so that the source can forget it. */
   readonly onEnd?: ((ended: BufferedSubscription<T>) => void) | undefined;
-  /** For a buffer that can hold very many events. Its reader then yields to the event loop now and then, which `for await` alone never does. */
+  /**
+   * For a buffer that can hold very many events. Its reader then yields to the event loop now and then, which
+   * `for await` alone never does.
+   */
   readonly timers?: Pick<Env, "after"> | undefined;
 }
 
@@ -69,7 +72,11 @@ export class BufferedSubscription<T> implements Subscription<T> {
     return this.#ended;
   }
 
-  /** Called when the buffer got events. @param count - a reader never yields for these, because it would fall behind a steady source */
+  /**
+   * Called when the buffer got events.
+   *
+   * @param count - a reader never yields for these, because it would fall behind a steady source
+   */
   wake(count = 0): void {
     this.#takenInARow -= count;
     while (this.#waiters.length > 0) {
@@ -79,7 +86,9 @@ export class BufferedSubscription<T> implements Subscription<T> {
     }
   }
 
-  /** Ends the subscription. The reader still gets the waiting events, and then `failure`, if there is one. Idempotent. */
+  /**
+   * Ends the subscription. The reader still gets the waiting events, and then `failure`, if there is one. Idempotent.
+   */
   end(failure?: { readonly reason: unknown }): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -8,7 +8,11 @@ class Loop {
   nowUs = 0;
   readonly clock = clockOf({ monotonicUs: () => this.nowUs, wallMs: () => 0 });
 
-  /** Runs one slice of endless work. @returns its steps */
+  /**
+   * Runs one slice of endless work.
+   *
+   * @returns its steps
+   */
   slice(slices: Slices, stepUs: number, pauseMs = 0): number {
     let steps = 0;
     const step = (): boolean => {

@@ -27,8 +27,9 @@ interface Totals {
 const totalsOf = new WeakMap<Clock, Totals>();
 
 /**
- * Rations long work by time. A fixed amount per event-loop tick would never finish in a process whose ticks are long, so a slice grows with the time
- * that the application took since the previous one. All work on an event loop splits that share, and does not count as the application's time.
+ * Rations long work by time. A fixed amount per event-loop tick would never finish in a process whose ticks are long,
+ * so a slice grows with the time that the application took since the previous one. All work on an event loop splits
+ * that share, and does not count as the application's time.
  */
 export class Slices {
   readonly #clock: Clock;
@@ -59,14 +60,22 @@ export class Slices {
     this.#yielded = undefined;
   }
 
-  /** Counts steps that were done. @returns true if the slice is used up */
+  /**
+   * Counts steps that were done.
+   *
+   * @returns true if the slice is used up
+   */
   isOverAfter(steps: number): boolean {
     this.#steps += steps;
     const usedUs = this.#clock.monotonicUs() - this.#startUs;
     return (usedUs > 0 ? usedUs : (this.#steps * this.#rule.us) / this.#rule.steps) >= this.#lengthUs;
   }
 
-  /** Ends a slice after which work is left. @param pauseMs - how long the caller will sleep, which earns it nothing */
+  /**
+   * Ends a slice after which work is left.
+   *
+   * @param pauseMs - how long the caller will sleep, which earns it nothing
+   */
   stop(pauseMs = 0): void {
     const nowUs = this.#clock.monotonicUs();
     const totals = this.#totals;
@@ -76,7 +85,11 @@ export class Slices {
     this.#yielded = { count: totals.count, us: totals.us, atUs: nowUs + pauseMs * 1_000 };
   }
 
-  /** Runs small steps for one slice. @returns true if the last step reported that no work is left */
+  /**
+   * Runs small steps for one slice.
+   *
+   * @returns true if the last step reported that no work is left
+   */
   run(step: () => boolean, pauseMs = 0): boolean {
     this.start();
     do if (step()) return true;

@@ -11,7 +11,8 @@ interface Limit {
  * Runs `task` with a signal that aborts after `timeoutMs`, or when `signal` does. The task must end when its signal
  * aborts; wrap work that ignores signals in `orAborted`. No timer or listener outlives the task.
  *
- * `AbortSignal.any` with `AbortSignal.timeout` is no substitute: Node 20 can garbage-collect that timeout before it fires.
+ * `AbortSignal.any` with `AbortSignal.timeout` is no substitute: Node 20 can garbage-collect that timeout before it
+ * fires.
  *
  * @param timers - an `Env` or a `Scope`
  * @param reason - creates the abort reason on a timeout; default: an `AbortError`
@@ -49,7 +50,12 @@ export function tryWithin<T>(
   });
 }
 
-/** Waits for work that cannot be aborted. @returns false if it is still running when `signal` aborts @throws its error, if that comes in time */
+/**
+ * Waits for work that cannot be aborted.
+ *
+ * @returns false if it is still running when `signal` aborts
+ * @throws its error, if that comes in time
+ */
 export function endsBefore(signal: AbortSignal | undefined, work: Promise<unknown>): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const endListening = onceAborted(signal, () => resolve(false));

@@ -6,8 +6,8 @@ interface Listener {
 const LISTENERS = new WeakMap<Promise<unknown>, Set<Listener>>();
 
 /**
- * Like `promise.then`, but the callbacks can be removed. Use it for a promise that may outlive the caller, such as `closed`, because a
- * pending promise keeps every callback of `then` in memory, with all that the callback refers to.
+ * Like `promise.then`, but the callbacks can be removed. Use it for a promise that may outlive the caller, such as
+ * `closed`, because a pending promise keeps every callback of `then` in memory, with all that the callback refers to.
  *
  * The callbacks must not throw. A rejection counts as handled, even if no callback is left.
  *

@@ -10,12 +10,19 @@ export function bearerTokenOf(header: string | undefined): string | undefined {
   return /^bearer +(\S.*)$/i.exec(header ?? "")?.[1];
 }
 
-/** `docker run --env-file` and `set` on Windows keep the quotes around a value, and may do so for only the client or only the gateway. */
+/**
+ * `docker run --env-file` and `set` on Windows keep the quotes around a value, and may do so for only the client or
+ * only the gateway.
+ */
 export function withoutQuotes(token: string): string {
   return token.replace(/^(["'])(.+)\1$/, "$2");
 }
 
-/** Returns a function that compares a token with these in constant time. Quotes around either do not count. @throws `bad-option` */
+/**
+ * Returns a function that compares a token with these in constant time. Quotes around either do not count.
+ *
+ * @throws `bad-option`
+ */
 export function tokenCheck(tokens: OneOrMore<string>): (token: string) => boolean {
   const texts = [tokens].flat().map(checkToken).map(withoutQuotes);
   if (texts.length === 0) throw badOption("token", "must not be an empty list");

@@ -5,7 +5,10 @@ import { ByteWriter } from "../../wire/index.ts";
 import { CallPack, type PackedCallers } from "../driver/call-pack.ts";
 import type { GroupMember } from "../member/group-member.ts";
 
-/** A buffer is replaced once this much of it is used. Each is twice as large as the last, so a group that writes little holds little. */
+/**
+ * A buffer is replaced once this much of it is used. Each is twice as large as the last, so a group that writes little
+ * holds little.
+ */
 const BUFFER_BYTES = { min: 1024, max: 64 * 1024 } as const;
 /** The share of a buffer that is left for the last command. A larger one makes the buffer grow. */
 const SPARE_SHARE = 1 / 8;
@@ -17,8 +20,9 @@ export interface CallPackerOptions {
 }
 
 /**
- * Encodes the calls that a higher layer of this library makes for the application, and submits those of one tick as a `CallPack`. It accepts only calls
- * that `execute` would submit without further checks, so `execute` remains the one place that reports errors, waits for permission, and traces.
+ * Encodes the calls that a higher layer of this library makes for the application, and submits those of one tick as a
+ * `CallPack`. It accepts only calls that `execute` would submit without further checks, so `execute` remains the one
+ * place that reports errors, waits for permission, and traces.
  */
 export class CallPacker {
   readonly #options: CallPackerOptions;
@@ -78,7 +82,11 @@ export class CallPacker {
     return member.compatibility.isComplete && member.roles.admits("write", selfId);
   }
 
-  /** Appends a batch with their next command. @returns false if it cannot be encoded */
+  /**
+   * Appends a batch with their next command.
+   *
+   * @returns false if it cannot be encoded
+   */
   #encodeNextCommand(callers: PackedCallers): boolean {
     const writer = this.#writer.u8(1);
     const lengthAt = writer.length;

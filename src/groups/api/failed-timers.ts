@@ -6,7 +6,10 @@ interface Failure {
   readonly cause: unknown;
 }
 
-/** The timers whose command has failed in this process. They stay set, and the next process that leads tries them again, because it may have the fix. */
+/**
+ * The timers whose command has failed in this process. They stay set, and the next process that leads tries them again,
+ * because it may have the fix.
+ */
 export class FailedTimers {
   readonly #group: string;
   readonly #problems: GroupProblems;

@@ -11,7 +11,10 @@ export interface GroupInternals {
 // A handle may come from another copy of the package.
 export const INTERNALS = Symbol.for("mosaik.group-handle/1");
 
-/** An option of `execute` for a command that a full queue waits for. It may fill the outbox to twice its limit, or neither could ever drain. */
+/**
+ * An option of `execute` for a command that a full queue waits for. It may fill the outbox to twice its limit, or
+ * neither could ever drain.
+ */
 export const DRAINS_QUEUE = Symbol.for("mosaik.drains-queue/1");
 
 /** Undefined if the value is not the handle of a group. */

@@ -44,7 +44,11 @@ const TUNING =
   );
 const RELUCTANT_FACTOR = 3;
 
-/** Rejects misspelled options and those that belong to a different call. @throws `bad-option` */
+/**
+ * Rejects misspelled options and those that belong to a different call.
+ *
+ * @throws `bad-option`
+ */
 export function checkJoinFields(options: unknown, logger: Logger): void {
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
@@ -52,7 +56,11 @@ export function checkJoinFields(options: unknown, logger: Logger): void {
   logUnknownOptions(tuning, TUNING, { method: "join", logger });
 }
 
-/** Validates the whole change first, so that an invalid one has no effect. @throws `bad-option` */
+/**
+ * Validates the whole change first, so that an invalid one has no effect.
+ *
+ * @throws `bad-option`
+ */
 export function checkGroupUpdate(change: GroupUpdate): {
   readonly secrets: readonly Secret[] | undefined;
   readonly rule: CheckedRule | undefined;
@@ -85,7 +93,11 @@ export function expectOf(options: RoleOptions, byDefault: () => number | undefin
 }
 
 export function timingOf({ tuning, ...options }: OpenOptions & { readonly leadership?: unknown }): Timing {
-  /** Reads one option in milliseconds. @param least - explains the minimum in the message */
+  /**
+   * Reads one option in milliseconds.
+   *
+   * @param least - explains the minimum in the message
+   */
   const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, least = ""): number => {
     const value = Number(tuning?.[name] ?? otherwise);
     if (value >= min && value <= max) return value;

@@ -29,14 +29,22 @@ export interface LeaderWorkHost {
   leadingTerm(): number | undefined;
   /** As `leadingTerm`, but only while no other node can do the same work. */
   leasedTerm(): number | undefined;
-  /** Waits until `probe` returns a value. @throws `closed`; the reason of `signal` */
+  /**
+   * Waits until `probe` returns a value.
+   *
+   * @throws `closed`; the reason of `signal`
+   */
   until<T>(probe: () => T | undefined, signal: AbortSignal | undefined): Promise<T>;
   transferLeadership(): Promise<void>;
   /** Called when an error of the application ends the call. */
   onStopped(): void;
 }
 
-/** Without this check, a mistake would only surface when this node first becomes leader, perhaps months later. @throws `bad-option` */
+/**
+ * Without this check, a mistake would only surface when this node first becomes leader, perhaps months later.
+ *
+ * @throws `bad-option`
+ */
 export function checkLeaderWork(work: LeaderWork, { onError }: LeaderWorkOptions): void {
   if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
   if (onError !== undefined && typeof onError !== "function")

@@ -2,8 +2,9 @@ import { allowUnhandled, isClosedOrAborted, MosaikError, type Wait } from "../..
 import type { MayStayUnhandled } from "../driver/pending-call.ts";
 
 /**
- * Decides which errors may go unhandled if the application does not await a call (see `allowUnhandled`): those caused by a close or by its
- * own abort, even with an unknown outcome. Overload is excluded, because it drops commands while the application keeps running.
+ * Decides which errors may go unhandled if the application does not await a call (see `allowUnhandled`): those caused
+ * by a close or by its own abort, even with an unknown outcome. Overload is excluded, because it drops commands while
+ * the application keeps running.
  */
 export function mayStayUnhandledIn(group: { readonly state: string }): MayStayUnhandled {
   return (error, signal) => {

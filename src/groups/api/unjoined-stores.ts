@@ -20,12 +20,16 @@ export interface UnjoinedStoresOptions {
 }
 
 /**
- * Tracks the groups that this node has in its data directory, but has not joined. Nothing repairs them or backs them up, so the node reports them. It
- * also advertises them, because other nodes would otherwise form an empty group of the same name (`Inquiry`).
+ * Tracks the groups that this node has in its data directory, but has not joined. Nothing repairs them or backs them
+ * up, so the node reports them. It also advertises them, because other nodes would otherwise form an empty group of the
+ * same name (`Inquiry`).
  */
 export class UnjoinedStores {
   readonly #options: UnjoinedStoresOptions;
-  /** In the order in which they were found or closed. A `found` store is not reported yet, because the application may be about to join it. */
+  /**
+   * In the order in which they were found or closed. A `found` store is not reported yet, because the application may
+   * be about to join it.
+   */
   readonly #stores = new Map<UniqueId, "found" | "reported">();
   /** The last `discard` of each group, while it runs. These promises never reject. */
   readonly #discards = new Map<UniqueId, Promise<unknown>>();
@@ -123,7 +127,11 @@ export class UnjoinedStores {
   }
 }
 
-/** Has only ids, because a group's name may be hidden, and a store does not record it. @param count - may exceed the ids that are given */
+/**
+ * Has only ids, because a group's name may be hidden, and a store does not record it.
+ *
+ * @param count - may exceed the ids that are given
+ */
 export function unjoinedStoresText(ids: readonly string[], count = ids.length): string {
   const listed = ids.slice(0, LISTED_MAX).map((id) => UniqueId.short(id as UniqueId));
   const more = count > listed.length ? ` and ${count - listed.length} more` : "";

@@ -4,7 +4,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import { CHUNKS_IN_FLIGHT_MAX } from "./snapshot-server.ts";
 
-/** Chunks queue on a link for at most this long, unless two of them take longer. Heartbeats and replies wait behind them. */
+/**
+ * Chunks queue on a link for at most this long, unless two of them take longer. Heartbeats and replies wait behind
+ * them.
+ */
 const QUEUE_MS_MAX = 200;
 /** With fewer requests, the link would idle between two chunks. */
 const WINDOW_MIN = 2;
@@ -24,15 +27,19 @@ export interface ChunkRequestsOptions {
 /**
  * The unanswered requests to one source of a snapshot, and their *window*: how many there may be.
  *
- * The window is the number of chunks that arrived during the last round trip plus some slack. While the link has capacity left, that is more than the
- * previous window, so it grows. On a full link, the slack is all that queues. The round trip is that of the fastest request, which queued least.
+ * The window is the number of chunks that arrived during the last round trip plus some slack. While the link has
+ * capacity left, that is more than the previous window, so it grows. On a full link, the slack is all that queues. The
+ * round trip is that of the fastest request, which queued least.
  */
 export class ChunkRequests {
   readonly #connection: MemberConnection;
   readonly #options: ChunkRequestsOptions;
   /** When each chunk was requested. */
   readonly #askedMs = new Map<number, number>();
-  /** Chunks whose requests were given up. If one is requested again, the earlier answer may still come, so it measures no round trip. */
+  /**
+   * Chunks whose requests were given up. If one is requested again, the earlier answer may still come, so it measures
+   * no round trip.
+   */
   readonly #abandoned = new Set<number>();
   #arrivalsMs: number[] = [];
   #roundTripMs = Number.POSITIVE_INFINITY;
@@ -75,7 +82,11 @@ export class ChunkRequests {
     return true;
   }
 
-  /** Gives up all requests. @returns their chunks */
+  /**
+   * Gives up all requests.
+   *
+   * @returns their chunks
+   */
   abandon(): number[] {
     const chunks = [...this.#askedMs.keys()];
     for (const chunk of chunks) this.#abandoned.add(chunk);

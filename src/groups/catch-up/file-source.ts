@@ -3,7 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 
-/** A source is kept for this long after its last progress. Its reads wait behind its commands, and a copy from another member starts from scratch. */
+/**
+ * A source is kept for this long after its last progress. Its reads wait behind its commands, and a copy from another
+ * member starts from scratch.
+ */
 const GRACE_MS = 30_000;
 
 /** How far the copy of a `StateFile` has come. */
@@ -15,8 +18,9 @@ export interface FileProgress {
 }
 
 /**
- * Chooses the one member that is asked for its `StateFile`. Files differ in their bytes, so a copy has a single source, and each member that is asked
- * freezes and reads its whole file. A member that does not answer is replaced with the next request, and all get their turn.
+ * Chooses the one member that is asked for its `StateFile`. Files differ in their bytes, so a copy has a single source,
+ * and each member that is asked freezes and reads its whole file. A member that does not answer is replaced with the
+ * next request, and all get their turn.
  */
 export class FileSource {
   readonly #clock: Clock;
@@ -47,7 +51,11 @@ export class FileSource {
     return this.#reports;
   }
 
-  /** The member to ask now. @param candidates - the best first */
+  /**
+   * The member to ask now.
+   *
+   * @param candidates - the best first
+   */
   choose(candidates: readonly MemberConnection[]): MemberConnection | undefined {
     if (this.active !== undefined) return this.active;
     if (candidates.every(({ peer }) => this.#asked.has(peer))) this.#asked.clear();
@@ -56,7 +64,11 @@ export class FileSource {
     return next;
   }
 
-  /** A member has hashed more of its file. @param index - that of its snapshot, or 0 if it has given up */
+  /**
+   * A member has hashed more of its file.
+   *
+   * @param index - that of its snapshot, or 0 if it has given up
+   */
   onPreparing(connection: MemberConnection, index: Index): void {
     if (index === 0) return this.drop(connection);
     if (!this.onProgress(connection)) return;
@@ -64,7 +76,11 @@ export class FileSource {
     this.#reports++;
   }
 
-  /** A member has sent an offer or a chunk. An answer to an earlier request counts too. @returns false if another member is the source */
+  /**
+   * A member has sent an offer or a chunk. An answer to an earlier request counts too.
+   *
+   * @returns false if another member is the source
+   */
   onProgress(connection: MemberConnection): boolean {
     if ((this.active ?? connection) !== connection) return false;
     this.#connection = connection;
@@ -73,7 +89,11 @@ export class FileSource {
     return true;
   }
 
-  /** The next request goes to another member. @param connection - only if this is the source */
+  /**
+   * The next request goes to another member.
+   *
+   * @param connection - only if this is the source
+   */
   drop(connection = this.#connection): void {
     if (connection === this.#connection) this.#connection = undefined;
   }

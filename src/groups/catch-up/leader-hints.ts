@@ -30,7 +30,10 @@ export class LeaderHints {
     return this.#options.isObserver ? this.#hintFromUpstream() : this.#hintFromLeader();
   }
 
-  /** True if this member may fetch entries from others. A learner waits until it sees a leader, which may send the entries itself. */
+  /**
+   * True if this member may fetch entries from others. A learner waits until it sees a leader, which may send the
+   * entries itself.
+   */
   get mayFetch(): boolean {
     return this.#options.isObserver || this.#hintFromLeader() !== undefined;
   }

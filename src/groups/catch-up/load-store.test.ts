@@ -13,7 +13,10 @@ import { loadStore, loadStoreOrClose } from "./load-store.ts";
 
 const voters = [memberId(peer("ada"), store("ada"))];
 
-/** The data of a snapshot with so many small chunks of the machine, which fit into one chunk of the file, and with the highest number of sessions. */
+/**
+ * The data of a snapshot with so many small chunks of the machine, which fit into one chunk of the file, and with the
+ * highest number of sessions.
+ */
 function dataOf(chunks: number): Uint8Array {
   const sessions = new SessionTable();
   for (let index = 1; index <= LIMITS.sessionsMax; index++) {

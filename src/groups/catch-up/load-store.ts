@@ -24,7 +24,8 @@ export interface StoreLoaderOptions {
 /**
  * Loads the content of a store.
  *
- * @throws `storage-failed` for a log that starts after the end of its snapshot; DecodeError for a snapshot of another version
+ * @throws `storage-failed` for a log that starts after the end of its snapshot; DecodeError for a snapshot of another
+ * version
  */
 export async function loadStore(storage: Storage, loader: StoreLoaderOptions): Promise<StoreContent> {
   const stored = await loadStoreInUse(storage, loader);

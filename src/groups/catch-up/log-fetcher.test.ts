@@ -18,7 +18,10 @@ type Entries = MemberFrame & { type: "entries" };
 const entriesFrom = (after: Index, upTo: Index, term = 1): Entry[] =>
   Array.from({ length: upTo - after }, (_, i) => ({ index: after + 1 + i, term, kind: 1, data: new Uint8Array(0) }));
 
-/** Answers a millisecond after it was asked, with all that it has, as the real one would; what it does instead is up to the test. */
+/**
+ * Answers a millisecond after it was asked, with all that it has, as the real one would; what it does instead is up to
+ * the test.
+ */
 class Source {
   readonly peer: PeerId;
   readonly asked: Fetch[] = [];

@@ -6,7 +6,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 
 /** A follower that has not asked for this long has switched to another source. */
 const GONE_AFTER_US = 3_000_000;
-/** A follower repeats a waiting request every second. One that arrives this soon after its answer was sent has crossed that answer. */
+/**
+ * A follower repeats a waiting request every second. One that arrives this soon after its answer was sent has crossed
+ * that answer.
+ */
 const CROSSING_US = 1_000_000;
 
 type Fetch = MemberFrame & { type: "fetch" };
@@ -133,15 +136,16 @@ export class LogServer {
     const { log, incarnation } = this.#options;
     // A follower that does not read gets nothing more until it does.
     if (log.commit <= commit || connection.isSlow) return;
-    // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an empty answer as invalid,
-    // so it gets none until they are committed.
+    // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an
+    // empty answer as invalid, so it gets none until they are committed.
     if (log.commit < after.index) return;
     if (after.index < log.begin) {
       this.#waiting.delete(connection);
       connection.send({ type: "log-begins", incarnation, index: log.snapshot });
       return;
     }
-    // The position is not in this log. Either this member lags, or the position was never committed. Without an answer the follower asks another member.
+    // The position is not in this log. Either this member lags, or the position was never committed. Without an answer
+    // the follower asks another member.
     if (log.termAt(after.index) !== after.term) return;
     this.#waiting.delete(connection);
     const entries = log.read(after.index, LIMITS.fetchBytesMax);

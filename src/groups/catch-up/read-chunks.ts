@@ -9,7 +9,10 @@ export function readChunk(reader: SnapshotReader, chunk: number): Promise<Uint8A
   return reader.read(chunk * LIMITS.snapshotChunkBytes, LIMITS.snapshotChunkBytes);
 }
 
-/** Reads all chunks of a snapshot in order. No read is in flight once the iteration has ended, so the reader can be closed. */
+/**
+ * Reads all chunks of a snapshot in order. No read is in flight once the iteration has ended, so the reader can be
+ * closed.
+ */
 export async function* readChunks(reader: SnapshotReader): AsyncGenerator<Uint8Array, void, void> {
   const count = chunksOf(reader.head.bytes);
   const reads: Promise<Uint8Array>[] = [];

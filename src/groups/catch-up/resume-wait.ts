@@ -3,8 +3,9 @@ import type { PeerId } from "../../identity/index.ts";
 import { UNFINISHED_US } from "./snapshot-server.ts";
 
 /**
- * Decides how long an interrupted transfer waits for its sources, while other members could start a different one from scratch. A source that is
- * gone looks like one whose link is down, so the transfer waits for as long as it has taken, which at most doubles the loss.
+ * Decides how long an interrupted transfer waits for its sources, while other members could start a different one from
+ * scratch. A source that is gone looks like one whose link is down, so the transfer waits for as long as it has taken,
+ * which at most doubles the loss.
  */
 export class ResumeWait {
   /** The members that have sent chunks, and may still have the snapshot. */
@@ -31,7 +32,10 @@ export class ResumeWait {
     this.#waitingSinceUs = undefined;
   }
 
-  /** @param hasAlternative - the time counts only while this is true, because links return one by one after an outage of this member's own */
+  /**
+   * @param hasAlternative - the time counts only while this is true, because links return one by one after an outage of
+   * this member's own
+   */
   shouldWait(hasAlternative: boolean): boolean {
     const nowUs = this.#clock.monotonicUs();
     this.#waitingSinceUs = hasAlternative ? (this.#waitingSinceUs ?? nowUs) : undefined;

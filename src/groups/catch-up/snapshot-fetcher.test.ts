@@ -144,7 +144,11 @@ class Bench {
     return new Promise((resolve) => this.env.after(ms, resolve));
   }
 
-  /** Installs the fetched snapshot. @returns the hash of what the store then holds */
+  /**
+   * Installs the fetched snapshot.
+   *
+   * @returns the hash of what the store then holds
+   */
   async installed(): Promise<string | undefined> {
     await this.fetched[0]?.writer.install();
     const reader = await this.storage.openSnapshot();

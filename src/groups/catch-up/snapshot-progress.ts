@@ -3,7 +3,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 
 const REPORT_EVERY_MS = 1_000;
 
-/** Measures the current snapshot transfer and reports it to the leader, to whom a voter would otherwise seem stuck until the transfer ends. */
+/**
+ * Measures the current snapshot transfer and reports it to the leader, to whom a voter would otherwise seem stuck until
+ * the transfer ends.
+ */
 export class SnapshotProgress {
   readonly #clock: Clock;
   #steps = 0;

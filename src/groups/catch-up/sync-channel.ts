@@ -80,8 +80,9 @@ export class SyncChannel {
   }
 
   /**
-   * Sends a request, or asks for the next part of the snapshot's head if there is no data. After the end, calls never settle: a rejection would reach
-   * promises that the application derived from them and no longer awaits, and end the process.
+   * Sends a request, or asks for the next part of the snapshot's head if there is no data. After the end, calls never
+   * settle: a rejection would reach promises that the application derived from them and no longer awaits, and end the
+   * process.
    */
   call(data?: Uint8Array): Promise<Uint8Array> {
     const { session } = this.#options;

@@ -1,10 +1,15 @@
 import { LIMITS } from "../../env/index.ts";
 import { decodeMessagePack, encodeMessagePack } from "../../wire/index.ts";
 
-/** An upper estimate of what a frame adds to its message. It also makes empty messages count toward a session's total. */
+/**
+ * An upper estimate of what a frame adds to its message. It also makes empty messages count toward a session's total.
+ */
 const FRAME_BYTES = 16;
 
-/** @param name - names the value in errors @throws `not-encodable`; RangeError if it is too large */
+/**
+ * @param name - names the value in errors
+ * @throws `not-encodable`; RangeError if it is too large
+ */
 export function encodeSyncMessage(value: unknown, name: string): Uint8Array {
   const { bytes } = encodeMessagePack(value, 2, name);
   const max = LIMITS.syncMessageBytesMax;
@@ -22,7 +27,9 @@ export function bytesOf(frame: { readonly type: string; readonly data?: Uint8Arr
   return FRAME_BYTES + (frame.data?.length ?? 0);
 }
 
-/** The bytes that a session may transfer in both directions. Beyond the size of the snapshot, fetching that is cheaper. */
+/**
+ * The bytes that a session may transfer in both directions. Beyond the size of the snapshot, fetching that is cheaper.
+ */
 export function sessionBytesMax(snapshotBytes: number): number {
   return snapshotBytes + LIMITS.syncExtraBytesMax;
 }

@@ -12,7 +12,10 @@ import { bytesOf, decodeSyncMessage, encodeSyncMessage, sessionBytesMax } from "
 
 /** A restored state is released when it has had no session for this long. */
 const IDLE_US = 10_000_000;
-/** The member that is behind enforces the limits, and reports them. The provider allows this multiple, in case that member does not. */
+/**
+ * The member that is behind enforces the limits, and reports them. The provider allows this multiple, in case that
+ * member does not.
+ */
 const LIMIT_FACTOR = 2;
 
 type Request = SyncFrame & { type: "sync-head" | "sync-request" };
@@ -48,8 +51,9 @@ export interface SyncProviderOptions {
 }
 
 /**
- * Answers the custom sync sessions of other members, from the snapshots that the server has offered. A snapshot is restored at the first request, so a
- * session that declines costs little. Its sessions share that state, and the server's limit on open snapshots also bounds the number of states.
+ * Answers the custom sync sessions of other members, from the snapshots that the server has offered. A snapshot is
+ * restored at the first request, so a session that declines costs little. Its sessions share that state, and the
+ * server's limit on open snapshots also bounds the number of states.
  */
 export class SyncProvider {
   readonly #options: SyncProviderOptions;

@@ -39,7 +39,8 @@ export function catchUpStateOf(
   const goal = highestCommitOf(raftNode, connections);
   const isBehind = replica.index < goal;
   const serving = connections.find(({ status }) => status.incarnation === incarnation && status.isServing)?.peer;
-  // A voter that was replaced while it was down gets no heartbeats, so it knows no leader until it has fetched its own removal.
+  // A voter that was replaced while it was down gets no heartbeats, so it knows no leader until it has fetched its own
+  // removal.
   const leader = raftNode.leader ?? (isBehind ? serving : undefined);
   if (leader === undefined) return undefined;
   // An observer is usually not connected to the leader, and relies on the members that it follows.

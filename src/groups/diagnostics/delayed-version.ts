@@ -4,7 +4,10 @@ import type { HealthOptions } from "./health.ts";
 /** Different programs are rarely deployed together, so a shorter delay is routine. */
 const OVERDUE_MS = 86_400_000;
 
-/** Reports that observers have delayed a version switch for a day. Only the leader reports it, but every member counts, because leaders change. */
+/**
+ * Reports that observers have delayed a version switch for a day. Only the leader reports it, but every member counts,
+ * because leaders change.
+ */
 export class DelayedVersion {
   readonly #options: HealthOptions;
   readonly #describe: (peer: PeerId) => string;

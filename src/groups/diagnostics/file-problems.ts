@@ -16,7 +16,10 @@ export interface FileProblemsOptions {
   readonly describe: (peer: PeerId) => string;
 }
 
-/** Reports a damaged or overloaded `StateFile`, and the progress of its copy. `Health` reports a disk that rejects its writes, as for the log. */
+/**
+ * Reports a damaged or overloaded `StateFile`, and the progress of its copy. `Health` reports a disk that rejects its
+ * writes, as for the log.
+ */
 export class FileProblems {
   readonly #options: FileProblemsOptions;
   #isDamaged = false;
@@ -55,7 +58,10 @@ export class FileProblems {
     else problems.begin("waiting", "copy", text, { quietMs: COPY_QUIET_MS });
   }
 
-  /** Also called for each change, because a small file is repaired between two refreshes, and the log must still show the damage. */
+  /**
+   * Also called for each change, because a small file is repaired between two refreshes, and the log must still show
+   * the damage.
+   */
   reportDamage(): void {
     const damage = this.#file?.damage;
     if (damage !== undefined) this.#options.problems.begin("file-damaged", "", this.#damageText(damage));

@@ -167,7 +167,8 @@ export class Health {
     this.#voters.refresh();
     if (state !== "online" || isReady || this.#options.isObserver) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.#waitingForVote, { quietMs: VOTE_QUIET_MS });
-    // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
+    // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group
+    // accepts no commands in that time either.
     const leader = this.#options.member.raftNode?.leader;
     const isLed = leader !== undefined && leader !== this.#options.selfId && !this.missingVoters.includes(leader);
     const isCutOff = leader !== undefined && !isLed && !this.#options.isObserver && !this.#voters.hasMajority;
@@ -209,7 +210,8 @@ export class Health {
     const unanswered = this.#diagnosis.storeHangReason;
     if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
     else problems.end("waiting", "store");
-    // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
+    // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already
+    // names missing voters.
     const isWitness =
       state !== undefined && !this.#options.isObserver && this.#voters.hasMajority && code !== "no-candidate";
     this.#voters.reportLost(isWitness);
@@ -246,7 +248,11 @@ export class Health {
     problems.begin("ended", "machine", `group \`${group}\`: ${text}`, { isLogged: true });
   }
 
-  /** Drops the problems of a member that has ended. @param cause - undefined after a graceful shutdown */
+  /**
+   * Drops the problems of a member that has ended.
+   *
+   * @param cause - undefined after a graceful shutdown
+   */
   reportEnd(cause: MosaikError | undefined): void {
     const { problems, group } = this.#options;
     problems.forget();

@@ -14,14 +14,16 @@ type Context = Pick<MemberContext, "env" | "name" | "selfId" | "connections" | "
 interface Lag {
   /** The last entry that the voter has stored. */
   readonly index: Index;
-  /** The furthest that any snapshot transfer has come at this index. A transfer that keeps restarting makes no progress. */
+  /**
+   * The furthest that any snapshot transfer has come at this index. A transfer that keeps restarting makes no progress.
+   */
   steps: number;
   stalledMs: number;
 }
 
 /**
- * Reports voters that are reachable, but lack entries and have made no progress for 30 seconds, whatever the cause. A leader watches its followers. A
- * follower watches itself, because leaders may change or run an earlier version.
+ * Reports voters that are reachable, but lack entries and have made no progress for 30 seconds, whatever the cause. A
+ * leader watches its followers. A follower watches itself, because leaders may change or run an earlier version.
  */
 export class LaggingVoters {
   readonly #context: Context;

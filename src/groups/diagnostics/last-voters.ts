@@ -8,8 +8,9 @@ import type { DiagnosedNode } from "./diagnosed-member.ts";
 type Report = MemberFrame & { type: "last-voters" };
 
 /**
- * Finds out which voters a group without a leader is waiting for. The log of a member that closed before the others lists voters that have since
- * been replaced, and only a leader could bring it up to date. This serves messages alone, and decides nothing.
+ * Finds out which voters a group without a leader is waiting for. The log of a member that closed before the others
+ * lists voters that have since been replaced, and only a leader could bring it up to date. This serves messages alone,
+ * and decides nothing.
  */
 export class LastVoters {
   readonly #context: Pick<MemberContext, "connections"> & Pick<MemberOptions, "knownVoters">;
@@ -20,7 +21,10 @@ export class LastVoters {
     this.#context = context;
   }
 
-  /** Voters that were connected under a leader know each other, but a learner may still have been catching up when that leader was lost. */
+  /**
+   * Voters that were connected under a leader know each other, but a learner may still have been catching up when that
+   * leader was lost.
+   */
   onLeader(raftNode: DiagnosedNode | undefined): void {
     const hadLeader = this.#hadLeader;
     this.#hadLeader = raftNode?.leader !== undefined;
@@ -47,7 +51,10 @@ export class LastVoters {
     this.#reports.set(connection, report);
   }
 
-  /** The voters in the newest log of a connected member. Undefined if there is a leader, or if this member's own log is the newest. */
+  /**
+   * The voters in the newest log of a connected member. Undefined if there is a leader, or if this member's own log is
+   * the newest.
+   */
   newerThan({ incarnation, leader, driver }: DiagnosedNode): Report["voters"] | undefined {
     if (leader !== undefined) return undefined;
     let newest: Report | undefined;

@@ -1,7 +1,10 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import type { Logger } from "../../env/index.ts";
 
-/** Warns, once per node, about a deployment that has grown beyond one process while each process may still form a group alone. */
+/**
+ * Warns, once per node, about a deployment that has grown beyond one process while each process may still form a group
+ * alone.
+ */
 export class LoneFormationWarning {
   readonly #directory: PeerDirectory;
   readonly #logger: Logger;
@@ -12,7 +15,10 @@ export class LoneFormationWarning {
     this.#logger = logger;
   }
 
-  /** Called repeatedly by each member with `expect: 1` and no `formation`, because a host name can resolve to more addresses later. */
+  /**
+   * Called repeatedly by each member with `expect: 1` and no `formation`, because a host name can resolve to more
+   * addresses later.
+   */
   refresh(group: string): void {
     if (this.#isLogged || this.#directory.bootstrapAddressCount < 2) return;
     this.#isLogged = true;

@@ -134,7 +134,10 @@ export class OfflineDiagnosis {
     return `this node's disk is not responding to the writes of group \`${this.#options.group}\`: check the disk, or move the node to a different host`;
   }
 
-  /** The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was refused. */
+  /**
+   * The reason why a free member does not form the group, if that is not a lack of members, a rule or a backup that was
+   * refused.
+   */
   get #formingWaitReason(): OfflineReason | undefined {
     const { group, expect, neverForms, connections, roles } = this.#options;
     const { formation } = this.#options.member;
@@ -205,7 +208,9 @@ export class OfflineDiagnosis {
     return { code: "waiting", text: awaited.length === 0 ? text : `${text}; waiting for ${awaited.join(", ")}` };
   }
 
-  /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
+  /**
+   * True if only observers have this group's state, and new in-memory members follow them instead of forming a group.
+   */
   get #isHeldByObserver(): boolean {
     const raftNode = this.#options.member.raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || this.#voters.connectedCount > 0) return false;

@@ -11,7 +11,10 @@ import type { RolePermissions } from "../peers/role-permissions.ts";
 import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { DiagnosedMember } from "./diagnosed-member.ts";
 
-/** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
+/**
+ * A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a
+ * warning.
+ */
 const QUIET = { quietMs: 10_000 };
 const OPTIONS: readonly (readonly [GroupRole, string])[] = [
   ["member", "`require`"],
@@ -33,7 +36,10 @@ export interface RoleProblemsOptions {
 /** A problem with one member. */
 type Found = readonly [peer: PeerId, message: string];
 
-/** Reports violations of a group's `require`: this node is not admitted, a voter is ineligible, or a voter does not enforce the rule. */
+/**
+ * Reports violations of a group's `require`: this node is not admitted, a voter is ineligible, or a voter does not
+ * enforce the rule.
+ */
 export class RoleProblems {
   readonly #options: RoleProblemsOptions;
   /** The voters that open problems name. */

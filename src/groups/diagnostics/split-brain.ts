@@ -89,7 +89,10 @@ export class SplitBrain {
   }
 }
 
-/** Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one automatically. */
+/**
+ * Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one
+ * automatically.
+ */
 function isLeaderlessObserver({ role, canVote, leader }: MemberStatus): boolean {
   return role === "non-voter" && !canVote && leader === undefined;
 }

@@ -11,7 +11,11 @@ import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 const BOB = "bob" as MemberId;
 const TIMING = { heartbeatIntervalMs: 150, electionTimeoutMs: 1_000, electionFactor: 1 } as Timing;
 
-/** The seconds in which a leader takes the voter for silent. @param answers - the seconds in which it answered */
+/**
+ * The seconds in which a leader takes the voter for silent.
+ *
+ * @param answers - the seconds in which it answered
+ */
 function silentSeconds(answers: readonly number[], until: number): readonly number[] {
   let second = 0;
   const voters = new UnresponsiveVoters(clockOf({ monotonicUs: () => second * 1_000_000, wallMs: () => 0 }), TIMING);

@@ -7,15 +7,27 @@ import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 /** Voters answer every heartbeat. One counts as unresponsive after both this time and this many heartbeats. */
 const HEARTBEATS_SILENT = { ms: 2_000, count: 4 };
-/** On a slow link, heartbeats queue behind megabytes of entries, so a voter that was slow gets extra time, which decays each second. */
+/**
+ * On a slow link, heartbeats queue behind megabytes of entries, so a voter that was slow gets extra time, which decays
+ * each second.
+ */
 const SLOW_LINE_FACTOR = 1.5;
 const LONGEST_MS_MAX = 5_000;
 const FORGETTING = 0.9;
-/** Without a leader, a member requests votes again within two election timeouts. A voter counts as unresponsive after two requests. */
+/**
+ * Without a leader, a member requests votes again within two election timeouts. A voter counts as unresponsive after
+ * two requests.
+ */
 const ELECTION_TIMEOUTS_SILENT = 4;
-/** A longer gap between two checks means that this process was frozen or the group hibernated, which proves nothing about the others. */
+/**
+ * A longer gap between two checks means that this process was frozen or the group hibernated, which proves nothing
+ * about the others.
+ */
 const CHECKS_MAX_US = 2_000_000;
-/** A connection that is still open this long after the last response has a live peer, because keep-alives would have closed it. */
+/**
+ * A connection that is still open this long after the last response has a live peer, because keep-alives would have
+ * closed it.
+ */
 const KEPT_ALIVE_US = (2 * LIMITS.keepAliveIntervalMs + LIMITS.keepAliveTimeoutMs) * 1_000;
 
 interface Heard {

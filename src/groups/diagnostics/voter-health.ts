@@ -43,7 +43,8 @@ interface VoterHealthOptions
  * A voter leaves `#lost` only once it is reachable beyond doubt, or no longer votes. So a member that loses its own
  * quorum does not report that the others are back.
  *
- * The log of a member that is catching up may name voters that were replaced long ago, so that member reports none as missing.
+ * The log of a member that is catching up may name voters that were replaced long ago, so that member reports none as
+ * missing.
  */
 export class VoterHealth {
   readonly #options: VoterHealthOptions;
@@ -67,7 +68,10 @@ export class VoterHealth {
     return catchUpStateOf(raftNode, responsive, isObserver);
   }
 
-  /** The voters in this member's log. If those may be out of date while there is a leader, the connected members that vote. */
+  /**
+   * The voters in this member's log. If those may be out of date while there is a leader, the connected members that
+   * vote.
+   */
   get all(): readonly MemberId[] {
     const { member, connections } = this.#options;
     const { raftNode } = member;
@@ -133,7 +137,9 @@ export class VoterHealth {
     return { count: newer.length, missing };
   }
 
-  /** So many voters run with a different store, which has no vote, that starting the others cannot bring back a quorum. */
+  /**
+   * So many voters run with a different store, which has no vote, that starting the others cannot bring back a quorum.
+   */
   get isQuorumWiped(): boolean {
     const {
       member: { raftNode },

@@ -12,8 +12,9 @@ type Context = Pick<MemberContext, "env" | "problems" | "connections" | "roles" 
 };
 
 /**
- * Reports a group that would not survive the loss of a zone, once that has lasted longer than moving the votes takes. Only the leader reports it, but
- * every member counts, because leaders change. It needs no timer, because even a hibernating member refreshes its problems now and then.
+ * Reports a group that would not survive the loss of a zone, once that has lasted longer than moving the votes takes.
+ * Only the leader reports it, but every member counts, because leaders change. It needs no timer, because even a
+ * hibernating member refreshes its problems now and then.
  */
 export class ZoneMajority {
   readonly #context: Context;

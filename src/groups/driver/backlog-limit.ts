@@ -3,8 +3,8 @@ const BYTES_MIN = 512 * 1024;
 const PERIOD_US = 1_000_000;
 
 /**
- * Tells when the commands in flight would keep a later one waiting for seconds. Beyond a minimum, they may be as many as the group
- * has applied in the last one to two seconds. On a fast link, the limit doubles with each round trip.
+ * Tells when the commands in flight would keep a later one waiting for seconds. Beyond a minimum, they may be as many
+ * as the group has applied in the last one to two seconds. On a fast link, the limit doubles with each round trip.
  */
 export class BacklogLimit {
   readonly #nowUs: () => number;

@@ -8,7 +8,10 @@ import type { MemberStats } from "./member-stats.ts";
 import { resultOf } from "./pending-call.ts";
 import type { Proposed, Submission } from "./proposer.ts";
 
-/** The callers of a pack, each identified by its offset. Each gets one outcome, while the replica is applying commands or the proposer is busy. */
+/**
+ * The callers of a pack, each identified by its offset. Each gets one outcome, while the replica is applying commands
+ * or the proposer is busy.
+ */
 export interface PackedCallers {
   /** Appends the command of the call that is being added. */
   writeNext(writer: ByteWriter): void;
@@ -19,14 +22,16 @@ export interface PackedCallers {
 }
 
 /**
- * Consecutive calls of one tick, with one command each. They share a buffer, a deadline and a place in the proposer's queue, so a call needs no objects
- * while it is in flight.
+ * Consecutive calls of one tick, with one command each. They share a buffer, a deadline and a place in the proposer's
+ * queue, so a call needs no objects while it is in flight.
  *
- * A pack exists only in this process. Each call is still a batch with its own number, so the leader, the log and receipts cannot tell it from any other.
- * Unless its calls are simply applied in order, the proposer splits it into ordinary submissions.
+ * A pack exists only in this process. Each call is still a batch with its own number, so the leader, the log and
+ * receipts cannot tell it from any other. Unless its calls are simply applied in order, the proposer splits it into
+ * ordinary submissions.
  *
- * That is why the proposer has two paths. A `Submission` can have its own signal, deadline and receipt, at the cost of several objects per call. A pack
- * handles only the common case, and leaves timeouts, rejections and ended sessions to the other path.
+ * That is why the proposer has two paths. A `Submission` can have its own signal, deadline and receipt, at the cost of
+ * several objects per call. A pack handles only the common case, and leaves timeouts, rejections and ended sessions to
+ * the other path.
  *
  * Here three calls were sent as the batches 7 to 9, and the first is applied, so `number` is 8 and `size` is 2:
  *
@@ -48,7 +53,10 @@ export class CallPack {
   readonly #beginUs: number;
   readonly #stats: MemberStats;
   #bytes: Uint8Array;
-  /** The offset at which each call's bytes start, and then the end of the last. The first byte of each is its count of commands: see `writeBatches`. */
+  /**
+   * The offset at which each call's bytes start, and then the end of the last. The first byte of each is its count of
+   * commands: see `writeBatches`.
+   */
   readonly #offsets: number[];
   #appliedCount = 0;
   #endCalls: EndCall[] | undefined;
@@ -81,19 +89,29 @@ export class CallPack {
     this.#endCalls.push(this.#stats.startCall("write"));
   }
 
-  /** The timeout starts here, because the application may have blocked for any time between the first call and the last. */
+  /**
+   * The timeout starts here, because the application may have blocked for any time between the first call and the last.
+   */
   close(nowUs: number): void {
     this.deadlineUs = nowUs + this.#timeoutMs * 1_000;
   }
 
-  /** The batch of a call, by its offset among those that are not applied yet. @param first - the number of the first of those */
+  /**
+   * The batch of a call, by its offset among those that are not applied yet.
+   *
+   * @param first - the number of the first of those
+   */
   batchOf(first: number, offset: number): NumberedBatch {
     const at = this.#appliedCount + offset;
     const start = (this.#offsets[at] as number) + 1;
     return { number: first + offset, count: 1, bytes: this.#bytes, start, end: this.#offsets[at + 1] as number };
   }
 
-  /** Called when the first remaining call was applied. @returns its bytes */
+  /**
+   * Called when the first remaining call was applied.
+   *
+   * @returns its bytes
+   */
   onApplied(position: number, result: unknown): number {
     const at = this.#appliedCount++;
     this.number++;

@@ -13,7 +13,11 @@ const OLD: Support = { format: 2, version: 1, commands: ["add"] };
 const NEW: Support = { format: 2, version: 1, commands: ["add", "scale"] };
 const [ADA, BOB] = [peer("ada"), peer("bob")];
 
-/** Ada's view of a group of two that has agreed on no command yet. @param before - what Bob said before it went away */
+/**
+ * Ada's view of a group of two that has agreed on no command yet.
+ *
+ * @param before - what Bob said before it went away
+ */
 function backAgain(before: Support | undefined): CommandCompatibility {
   const memberVersions = new MemberVersions(() => 0);
   if (before !== undefined) memberVersions.record(BOB, before);

@@ -52,7 +52,10 @@ interface PendingVersion {
 }
 
 const NONE: ReadonlySet<string> = new Set();
-/** How long a command waits for the peers that hold up a new queue. It is below the default timeout, because later calls of its node wait behind it. */
+/**
+ * How long a command waits for the peers that hold up a new queue. It is below the default timeout, because later calls
+ * of its node wait behind it.
+ */
 const HELD_US = 5_000_000;
 
 /** A voter or learner, and the commands that it can apply. */
@@ -63,7 +66,10 @@ interface MemberSupport {
   readonly isReachable: boolean;
 }
 
-/** Tracks which commands all members support: which may be sent, which the group can agree on next, and which members are too old. */
+/**
+ * Tracks which commands all members support: which may be sent, which the group can agree on next, and which members
+ * are too old.
+ */
 export class CommandCompatibility {
   readonly own: Support;
   readonly #options: CommandCompatibilityOptions;
@@ -72,7 +78,9 @@ export class CommandCompatibility {
   #isComplete = false;
   /** Commands that this node may have sent before the group agreed on them. */
   readonly #early = new Set<string>();
-  /** Commands that reached this leader before the group agreed on them. They are resent, so each check clears the set. */
+  /**
+   * Commands that reached this leader before the group agreed on them. They are resent, so each check clears the set.
+   */
   readonly #wanted = new Set<string>();
   /** The period in which commands have kept finding a new queue held up. */
   #held = { sinceUs: 0, lastUs: Number.NEGATIVE_INFINITY };
@@ -100,7 +108,8 @@ export class CommandCompatibility {
   }
 
   /**
-   * The highest form of values that this node may send. Undefined before any agreement. It comes from the applied agreement, which holds for each later leader.
+   * The highest form of values that this node may send. Undefined before any agreement. It comes from the applied
+   * agreement, which holds for each later leader.
    */
   get agreedForm(): ValueForm | undefined {
     const agreed = this.#options.raftNode()?.replica.agreed;
@@ -114,10 +123,12 @@ export class CommandCompatibility {
   }
 
   /**
-   * Checks whether commands may be sent. It is enough that all members support them, because the leader proposes the agreement when a command arrives.
+   * Checks whether commands may be sent. It is enough that all members support them, because the leader proposes the
+   * agreement when a command arrives.
    *
-   * An absent member's last report still counts, so that a command can be used for the first time while a member is down. That does not
-   * apply while a new queue waits for its version, which the command needs so that it loses nothing that it emits.
+   * An absent member's last report still counts, so that a command can be used for the first time while a member is
+   * down. That does not apply while a new queue waits for its version, which the command needs so that it loses nothing
+   * that it emits.
    *
    * @param isLate - the deadline has passed, so a member that never reported support counts as lacking it
    */
@@ -154,7 +165,11 @@ export class CommandCompatibility {
     return [...own, ...others.map(({ peer }) => peer)].slice(0, UNSUPPORTED_MEMBERS_MAX);
   }
 
-  /** The next agreement, if one is due. @param agreed - the last one in the log */
+  /**
+   * The next agreement, if one is due.
+   *
+   * @param agreed - the last one in the log
+   */
   next(agreed: Support | undefined): Support | undefined {
     const commands = new Set([...this.#wanted, ...this.#commandsOfLegacyMembers()]);
     this.#wanted.clear();
@@ -206,8 +221,9 @@ export class CommandCompatibility {
   }
 
   /**
-   * What this member reports about the observers behind it, if any is older than itself. Reports travel only toward the voters, because one that
-   * went in a circle would outlive its observer. Voters and learners are all connected to the leader, so they do not repeat each other's reports.
+   * What this member reports about the observers behind it, if any is older than itself. Reports travel only toward the
+   * voters, because one that went in a circle would outlive its observer. Voters and learners are all connected to the
+   * leader, so they do not repeat each other's reports.
    *
    * @param distance - this member's distance from a voter
    */
@@ -242,14 +258,19 @@ export class CommandCompatibility {
     return version !== undefined && isVoter ? this.#peersBelow(version, members) : [];
   }
 
-  /** Lets commands wait for these peers for a while. Later ones fail immediately, so that retries do not keep blocking the other calls. */
+  /**
+   * Lets commands wait for these peers for a while. Later ones fail immediately, so that retries do not keep blocking
+   * the other calls.
+   */
   #waitFor(peers: readonly PeerId[], isLate: boolean): CommandSupport {
     const lastUs = this.#options.nowUs();
     this.#held = { sinceUs: lastUs - this.#held.lastUs > HELD_US ? lastUs : this.#held.sinceUs, lastUs };
     return isLate || lastUs - this.#held.sinceUs >= HELD_US ? peers : "waiting";
   }
 
-  /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
+  /**
+   * True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine.
+   */
   canApplyLog(connection: MemberConnection | undefined): boolean | undefined {
     const agreed = this.#requiredSupport;
     if (agreed === undefined) return true;
@@ -261,7 +282,10 @@ export class CommandCompatibility {
     );
   }
 
-  /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */
+  /**
+   * The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though
+   * its state machine is halted.
+   */
   refusalOf(peer: PeerId, version: number): string | undefined {
     const raftNode = this.#options.raftNode();
     const agreed = this.#requiredSupport;
@@ -301,18 +325,25 @@ export class CommandCompatibility {
     return [this.own, ...supports].flatMap((support) => (support?.format === FORMAT_OF_0_1_0 ? support.commands : []));
   }
 
-  /** This peer supported all these commands when it was last connected. It has reconnected and is about to report again. */
+  /**
+   * This peer supported all these commands when it was last connected. It has reconnected and is about to report again.
+   */
   #supportedAllBefore(peer: PeerId, names: readonly string[]): boolean {
     const last = this.#options.connections().memberVersions.lastOf(peer);
     return last !== undefined && names.every((name) => last.commands.includes(name));
   }
 
-  /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
+  /**
+   * This member is expected to report its commands soon. One that has had time to connect but never did counts as down.
+   */
   #isReportExpected({ support, isReachable }: MemberSupport): boolean {
     return support === undefined && (isReachable || !this.#options.connections().memberVersions.hasChecked);
   }
 
-  /** The observers that are connected to this member, or that others report. One that is too old already does not delay an agreement. */
+  /**
+   * The observers that are connected to this member, or that others report. One that is too old already does not delay
+   * an agreement.
+   */
   #observersBelow(what: "format" | "version", value: number): readonly PeerId[] {
     const peers = new Set<PeerId>();
     for (const connection of this.#options.connections().all) {

@@ -1,4 +1,5 @@
-// A call's default timeout does not run while silence delays the forming of its group: see `FormingWait`. A timeout that the call names always runs.
+// A call's default timeout does not run while silence delays the forming of its group: see `FormingWait`. A timeout
+// that the call names always runs.
 import type { Deadline } from "../../env/index.ts";
 
 const IS_DEFAULT = Symbol.for("mosaik.default-timeout");

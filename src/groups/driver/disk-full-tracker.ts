@@ -32,7 +32,11 @@ export class DiskFullTracker {
     return { isDiskFull: refusal.cause === undefined || isNoRoom(refusal.cause), cause: refusal };
   }
 
-  /** Records the state of one writer. @param refusal - undefined if the writer is no longer waiting */
+  /**
+   * Records the state of one writer.
+   *
+   * @param refusal - undefined if the writer is no longer waiting
+   */
   record(writer: object, refusal: MosaikError | undefined): void {
     const wasFull = this.isFull;
     if (refusal === undefined) this.#waiting.delete(writer);
@@ -46,7 +50,11 @@ export class DiskFullTracker {
     this.#waiting.delete(writer);
   }
 
-  /** Retries `work` every second while the disk is full. @throws any other error from `work`, or the reason why the scope closed */
+  /**
+   * Retries `work` every second while the disk is full.
+   *
+   * @throws any other error from `work`, or the reason why the scope closed
+   */
   async until<T>(work: () => Promise<T>): Promise<T> {
     const writer = {};
     try {

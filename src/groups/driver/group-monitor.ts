@@ -32,8 +32,8 @@ export type EndCall = (error?: unknown) => void;
 export type StartCall = (name: string) => EndCall;
 
 /**
- * Receives the events of a group's members, for the simulator's invariants. The calls are synchronous, and come in the order in which things happen on
- * that member. An implementation must not throw, and must not call the driver.
+ * Receives the events of a group's members, for the simulator's invariants. The calls are synchronous, and come in the
+ * order in which things happen on that member. An implementation must not throw, and must not call the driver.
  */
 export interface GroupMonitor {
   /** A member is being created. `roleOf` may be called between events, and returns undefined once it has closed. */
@@ -68,7 +68,10 @@ export interface GroupMonitor {
   onRepair(source: MonitorSource, place: SnapshotMark): void;
   /** The log now starts after `upTo`. The member's snapshot covers everything up to `snapshot`. */
   onCompact(source: MonitorSource, upTo: Index, snapshot: Index): void;
-  /** A recovery starts the incarnation of `later` with the state that this whole log produces. Called before that driver starts. */
+  /**
+   * A recovery starts the incarnation of `later` with the state that this whole log produces. Called before that driver
+   * starts.
+   */
   onRecover(
     former: MonitorSource,
     later: MonitorSource,

@@ -45,7 +45,11 @@ export class KnownVoters {
     return writer.finish();
   }
 
-  /** Adds voters from the bytes of `encode`. @throws DecodeError nothing is added then */
+  /**
+   * Adds voters from the bytes of `encode`.
+   *
+   * @throws DecodeError nothing is added then
+   */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
     if (reader.u8() !== VERSION) throw new DecodeError("the list of voters was written by a newer version");

@@ -1,8 +1,9 @@
 import { attributeToCaller, queueMicrotask } from "../../env/index.ts";
 
 /**
- * Settles calls a few microtasks late. V8 finds a call's async callers only from a handler that is chained to its promise, and such a handler on every
- * call would slow down those that succeed. So only a call that fails gets one, along with the calls behind it, which must not overtake it.
+ * Settles calls a few microtasks late. V8 finds a call's async callers only from a handler that is chained to its
+ * promise, and such a handler on every call would slow down those that succeed. So only a call that fails gets one,
+ * along with the calls behind it, which must not overtake it.
  */
 export class LateOutcomes {
   #count = 0;

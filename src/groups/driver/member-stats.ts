@@ -8,12 +8,18 @@ export class MemberStats {
   readonly calls: DurationHistogram;
   /** Event-loop ticks in which the state machine applied commands. */
   readonly turns: DurationHistogram;
-  /** Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that starts at 1. */
+  /**
+   * Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that
+   * starts at 1.
+   */
   readonly failed = new Map<string, number>([
     ["group-offline", 0],
     ["outcome-unknown", 0],
   ]);
-  /** Defined only while the simulator records a timeline. Unlike a tracing channel, it does not change how calls are sent. */
+  /**
+   * Defined only while the simulator records a timeline. Unlike a tracing channel, it does not change how calls are
+   * sent.
+   */
   readonly startCall: StartCall | undefined;
   /** When this member last served a backup that its client then stored, by the wall clock. */
   lastBackupMs: number | undefined;
@@ -22,7 +28,9 @@ export class MemberStats {
   /** The interval that `mosaik backup --every` last reported to this member. */
   backupIntervalMs: number | undefined;
   readonly #nowUs: () => number;
-  /** The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks. */
+  /**
+   * The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks.
+   */
   readonly #begunUs: number[] = [];
   #appliedCount = 0;
 
@@ -42,7 +50,10 @@ export class MemberStats {
     this.failed.set(code, (this.failed.get(code) ?? 0) + 1);
   }
 
-  /** Called after each run of the state machine. Reads the clock once for all calls, because that is the most expensive step. */
+  /**
+   * Called after each run of the state machine. Reads the clock once for all calls, because that is the most expensive
+   * step.
+   */
   endTurn(): void {
     if (this.#appliedCount === 0) return;
     const nowUs = this.#nowUs();

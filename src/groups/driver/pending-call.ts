@@ -19,7 +19,10 @@ export type ResultOf<R> = (batch: AppliedBatch, values: readonly unknown[]) => R
 /** True for an error that the call did not cause, so the application need not handle it. See `mayStayUnhandledIn`. */
 export type MayStayUnhandled = (error: unknown, signal: AbortSignal | undefined) => boolean;
 
-/** A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the hot path. */
+/**
+ * A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the
+ * hot path.
+ */
 export class PendingCall<R> implements Submission {
   readonly promise: Promise<Positioned<R>>;
   readonly batch: CommandBatch;
@@ -80,7 +83,11 @@ export class PendingCall<R> implements Submission {
     });
   }
 
-  /** Listens to the caller's signal. @param giveUp - ends the caller's wait early */
+  /**
+   * Listens to the caller's signal.
+   *
+   * @param giveUp - ends the caller's wait early
+   */
   listen(giveUp: (cause: unknown) => void): void {
     if (this.#signal !== undefined) this.#endListening = whenAborted(this.#signal, giveUp);
   }
@@ -102,7 +109,8 @@ export class PendingCall<R> implements Submission {
 
   onFailed(error: MosaikError): void {
     this.#endListening();
-    // An aborted call rejects with the abort reason if the command was not sent, and otherwise with the `outcome-unknown` error.
+    // An aborted call rejects with the abort reason if the command was not sent, and otherwise with the
+    // `outcome-unknown` error.
     const isOwn = this.#signal?.aborted === true && error.outcome === "not-applied";
     this.#rejectCall(isOwn ? this.#signal?.reason : error);
   }
@@ -125,13 +133,21 @@ export function noResult(): undefined {
   return undefined;
 }
 
-/** The result of a batch with one command. @throws `command-rejected`, `command-failed` */
+/**
+ * The result of a batch with one command.
+ *
+ * @throws `command-rejected`, `command-failed`
+ */
 export function resultOf(batch: AppliedBatch, values: readonly unknown[]): unknown {
   const [first] = batch.outcomes;
   return first?.type === "applied" ? first.result : resultsOf(batch, values)[0];
 }
 
-/** The results of all commands. @throws `command-rejected` or `command-failed`, for the first command that was rejected or failed */
+/**
+ * The results of all commands.
+ *
+ * @throws `command-rejected` or `command-failed`, for the first command that was rejected or failed
+ */
 export function resultsOf({ outcomes, position }: AppliedBatch, values: readonly unknown[]): unknown[] {
   // The other commands of an `executeMany` were applied. Only a call with one command had no effect at all.
   const outcome = outcomes.length === 1 ? "not-applied" : "applied";

@@ -14,6 +14,10 @@ export interface PendingRestore {
   read(): AsyncIterable<Uint8Array>;
   /** Deletes it. Durable once the promise resolves. */
   remove(): Promise<void>;
-  /** Renames it so that it is never restored again. @returns the new path, for messages */
+  /**
+   * Renames it so that it is never restored again.
+   *
+   * @returns the new path, for messages
+   */
   setAside(): Promise<string>;
 }

@@ -59,7 +59,11 @@ export function storageFull(rejected: readonly unknown[], path: string): MosaikE
   );
 }
 
-/** The error of a command that was sent, and whose outcome is not known here. @param offline - why there is no leader to ask, if there is none */
+/**
+ * The error of a command that was sent, and whose outcome is not known here.
+ *
+ * @param offline - why there is no leader to ask, if there is none
+ */
 export function outcomeUnknown(
   receipt: Receipt,
   rejected: readonly unknown[],
@@ -75,7 +79,11 @@ export function outcomeUnknown(
   });
 }
 
-/** The error of a committed command that may have been rejected. @param position - a position at which the state includes it */
+/**
+ * The error of a committed command that may have been rejected.
+ *
+ * @param position - a position at which the state includes it
+ */
 export function outcomeForgotten(receipt: Receipt, rejected: readonly unknown[], position: number): MosaikError {
   const text =
     "the command was committed, but the group no longer knows whether it was rejected: read the state to find out";
@@ -86,7 +94,10 @@ export function outcomeForgotten(receipt: Receipt, rejected: readonly unknown[],
   });
 }
 
-/** @param members - the members that cannot apply the command yet. Empty if the leader runs the same build and still cannot decode it */
+/**
+ * @param members - the members that cannot apply the command yet. Empty if the leader runs the same build and still
+ * cannot decode it
+ */
 export function unsupported(rejected: readonly unknown[], members: readonly PeerId[]): MosaikError {
   if (members.length === 0) {
     const message = "the leader cannot decode the command: check that the codec can decode everything that it encodes";
@@ -113,7 +124,10 @@ export function resultUnavailable(position: number): MosaikError {
   });
 }
 
-/** The error of a command that was rejected or failed, if its reason is lost. Only the replica that applied it for its caller knew the reason. */
+/**
+ * The error of a command that was rejected or failed, if its reason is lost. Only the replica that applied it for its
+ * caller knew the reason.
+ */
 export function rejectedWithoutReason(position: number, count: number): MosaikError {
   return mosaikError("command-rejected", `the state machine rejected the command at position ${position}`, {
     outcome: count === 1 ? "not-applied" : "applied",

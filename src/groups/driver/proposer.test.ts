@@ -17,8 +17,8 @@ const SESSION = 5;
 const SECOND_US = 1_000_000;
 
 /**
- * A leader in the same process: this node applies entries while it still calls the leader. `draw` gives numbers below 10, which decide what the
- * leader does.
+ * A leader in the same process: this node applies entries while it still calls the leader. `draw` gives numbers below
+ * 10, which decide what the leader does.
  */
 class HastyLeader implements LeaderConnection {
   noRoomAt: string | undefined = undefined;
@@ -676,7 +676,8 @@ describe("under random events", () => {
       let draws = 0;
       let keys = 0;
       let nowUs = 0;
-      // After these numbers the leader does nothing unusual. If it ended every session at once, the test would never end.
+      // After these numbers the leader does nothing unusual. If it ended every session at once, the test would never
+      // end.
       const draw = (): number => numbers[draws++] ?? 9;
       const proposer = new Proposer(
         () => keyOf(keys++),

@@ -31,13 +31,20 @@ import { SentBatches } from "./sent-batches.ts";
 export interface LeaderConnection {
   /** The link's send queue is backed up. More would only pile up there and be resent later. */
   readonly isFull: boolean;
-  /** Undefined while the leader can append. If disks are full, the path of this node's store, or an empty string if its disk is not one of them. */
+  /**
+   * Undefined while the leader can append. If disks are full, the path of this node's store, or an empty string if its
+   * disk is not one of them.
+   */
   readonly noRoomAt: string | undefined;
   /** Commands that were not sent yet must wait. See `WriteHold`. */
   readonly isHeld?: boolean;
   openSession(key: string): void;
   closeSession(key: string): void;
-  /** Sends batches. @returns false on backpressure; `pump` is called again when it clears */
+  /**
+   * Sends batches.
+   *
+   * @returns false on backpressure; `pump` is called again when it clears
+   */
   send(session: Index, batches: readonly NumberedBatch[]): boolean;
 }
 
@@ -68,7 +75,10 @@ export interface ProposedBatch {
   place: ListNode<Proposed> | undefined;
   /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
   isAbandoned: boolean;
-  /** The members that cannot apply it, according to the leader. The call fails once the session has ended without this batch. */
+  /**
+   * The members that cannot apply it, according to the leader. The call fails once the session has ended without this
+   * batch.
+   */
   unsupportedBy: readonly PeerId[] | undefined;
   /** Why the leader denies this node's writes. The call fails once the session has ended without this batch. */
   refusedFor: string | undefined;
@@ -82,20 +92,24 @@ const NO_VALUES: readonly unknown[] = [];
 const RESEND_AFTER_US = 1_000_000;
 /** A batch is repeated only once a link of 1 Mbit/s would have delivered it. */
 const SLOW_LINK_US_PER_BYTE = 8;
-/** A leader with a full disk transfers leadership to a voter that has space. If that takes longer than this, no voter has any. */
+/**
+ * A leader with a full disk transfers leadership to a voter that has space. If that takes longer than this, no voter
+ * has any.
+ */
 const NO_ROOM_AFTER_US = 2_000_000;
 
 /**
  * Sends this node's commands to the leader. Batches are numbered when first sent, go out in order, and are resent to
  * each new leader until the local replica has applied them.
  *
- * The group may expire the session of a node that was away for a long time. Once the local replica has applied the expiry, it is certain which batches were applied,
- * and that the rest never will be. Those whose callers are still waiting are renumbered and sent in a new session.
+ * The group may expire the session of a node that was away for a long time. Once the local replica has applied the
+ * expiry, it is certain which batches were applied, and that the rest never will be. Those whose callers are still
+ * waiting are renumbered and sent in a new session.
  *
  * Invariants:
  * - The numbers of a session have no gaps.
- * - The outcome of a sent command is `unknown` until this node's replica has applied it, or the end of its session. That of a command that was not
- * sent is `not-applied`.
+ * - The outcome of a sent command is `unknown` until this node's replica has applied it, or the end of its session.
+ *   That of a command that was not sent is `not-applied`.
  * - A command is in one session at a time. It enters the next one only after the end of the last was applied here.
  * - Waiting and sent commands together stay within `LIMITS.windowEntriesMax` and `windowBytesMax`, plus the reserve.
  */
@@ -156,7 +170,9 @@ export class Proposer {
   get isBusy(): boolean {
     return this.pending > 0 || this.#wantsSession;
   }
-  /** A new command, such as the renewal of a lease, would wait long behind those that are on their way to the leader. */
+  /**
+   * A new command, such as the renewal of a lease, would wait long behind those that are on their way to the leader.
+   */
   get isBacklogged(): boolean {
     return this.#connection !== undefined && this.#backlog.isReachedBy(this.#bytes);
   }
@@ -182,14 +198,22 @@ export class Proposer {
     return this.#outcomes.get(receipt);
   }
 
-  /** Opens a session even if there is nothing to send. The group then ends the sessions of this peer's previous processes. */
+  /**
+   * Opens a session even if there is nothing to send. The group then ends the sessions of this peer's previous
+   * processes.
+   */
   wantSession(): void {
     if (this.#session !== undefined || this.#end !== undefined) return;
     this.#wantsSession = true;
     this.pump();
   }
 
-  /** Accepts a call. @returns the argument for `abandon` @throws `overloaded`; after `fail` or `close`, their error */
+  /**
+   * Accepts a call.
+   *
+   * @returns the argument for `abandon`
+   * @throws `overloaded`; after `fail` or `close`, their error
+   */
   enqueue(submission: Submission): ProposedBatch {
     if (this.#end !== undefined) throw this.#end;
     const bytes = bytesOf(submission.batch);
@@ -278,7 +302,8 @@ export class Proposer {
   }
 
   /**
-   * Called when the local replica has loaded a snapshot, which records which batches were applied but not their results.
+   * Called when the local replica has loaded a snapshot, which records which batches were applied but not their
+   * results.
    *
    * @param position - the position of that state
    */
@@ -304,7 +329,10 @@ export class Proposer {
     else this.pump();
   }
 
-  /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
+  /**
+   * Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands
+   * can no longer be determined.
+   */
   onSessionLost(): void {
     for (const proposed of this.#sentBatches()) {
       this.#abandonCall(proposed, "group-offline", undefined);
@@ -347,15 +375,18 @@ export class Proposer {
   }
 
   /**
-   * Called when the leader is missing an earlier batch. `GroupMember.#resendPendingCalls` resends it on the next tick, because
-   * resending immediately to an overloaded leader would loop forever.
+   * Called when the leader is missing an earlier batch. `GroupMember.#resendPendingCalls` resends it on the next tick,
+   * because resending immediately to an overloaded leader would loop forever.
    */
   onRefused(session: Index, expected: number): void {
     if (session !== this.#session || expected === 0) return;
     this.#rewindForResend(expected - 1);
   }
 
-  /** Called when some members cannot apply a batch. The leader ends the session. Only then is it certain that no member will apply the batch. */
+  /**
+   * Called when some members cannot apply a batch. The leader ends the session. Only then is it certain that no member
+   * will apply the batch.
+   */
   onUnsupported(session: SessionIndex, number: number, members: readonly PeerId[]): void {
     const proposed = session === this.#session ? this.#sentBatches().find((one) => one.number === number) : undefined;
     if (proposed !== undefined) proposed.unsupportedBy ??= members;
@@ -373,7 +404,10 @@ export class Proposer {
     this.#isOpening = false;
   }
 
-  /** Called every tick while calls are pending. Ends calls that are past their deadline, and checks whether the leader has dropped commands. */
+  /**
+   * Called every tick while calls are pending. Ends calls that are past their deadline, and checks whether the leader
+   * has dropped commands.
+   */
   sweep(waitedUntilUs = Number.NEGATIVE_INFINITY): void {
     const now = this.#nowUs();
     // While commands cannot leave this node, missing progress does not mean that the leader dropped them.
@@ -395,7 +429,10 @@ export class Proposer {
     if (this.isBusy) this.#repeatLastBatchIfOverdue(now);
   }
 
-  /** An open connection loses nothing, but a leader may drop batches without a reply. It then answers the last one with the number that it expects. */
+  /**
+   * An open connection loses nothing, but a leader may drop batches without a reply. It then answers the last one with
+   * the number that it expects.
+   */
   #repeatLastBatchIfOverdue(nowUs: number): void {
     const number = this.#sentUpTo;
     const last = this.#sent.get(number);

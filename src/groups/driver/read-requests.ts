@@ -11,8 +11,9 @@ export interface ReadWaiter extends CallDeadline {
 }
 
 /**
- * This node's strong reads, as in section 6.4 of Ongaro's thesis. Reads from one event-loop tick share a request to the leader. A read
- * never joins a request that was sent before it started, and request IDs are never reused, so an old response cannot confirm a new read.
+ * This node's strong reads, as in section 6.4 of Ongaro's thesis. Reads from one event-loop tick share a request to the
+ * leader. A read never joins a request that was sent before it started, and request IDs are never reused, so an old
+ * response cannot confirm a new read.
  */
 export class ReadRequests {
   readonly #nowUs: () => number;
@@ -43,7 +44,11 @@ export class ReadRequests {
     return this.#count;
   }
 
-  /** Adds a read. @throws `overloaded`; after `close`, its error */
+  /**
+   * Adds a read.
+   *
+   * @throws `overloaded`; after `close`, its error
+   */
   add(waiter: ReadWaiter): void {
     if (this.#closed !== undefined) throw this.#closed;
     if (this.#count >= LIMITS.readsMax) {
@@ -134,7 +139,10 @@ export class ReadRequests {
     for (const waiter of all) waiter.onFailed(error);
   }
 
-  /** Removes reads. A request that no read waits for is forgotten, so that memory does not grow if a leader never answers. */
+  /**
+   * Removes reads. A request that no read waits for is forgotten, so that memory does not grow if a leader never
+   * answers.
+   */
   #filterReads(isKept: (waiter: ReadWaiter) => boolean): void {
     this.#gathering = this.#gathering.filter(isKept);
     for (const [request, waiters] of [...this.#asked]) {
@@ -171,7 +179,11 @@ export class ReadServer {
   #nextId = 1;
   readonly #replies = new Map<number, (index: Index | undefined) => void>();
 
-  /** Registers a read. @returns its id for Raft, or undefined if too many reads of all members wait */
+  /**
+   * Registers a read.
+   *
+   * @returns its id for Raft, or undefined if too many reads of all members wait
+   */
   register(reply: (index: Index | undefined) => void): number | undefined {
     if (this.#replies.size >= LIMITS.readsMax) return undefined;
     const id = this.#nextId++;

@@ -20,10 +20,11 @@ export interface RaftSender {
 }
 
 /**
- * Sends the messages of one step in as few frames as possible. Skips a peer whose store is not the one that Raft expects, or belongs to a different
- * incarnation. Raft resends lost messages.
+ * Sends the messages of one step in as few frames as possible. Skips a peer whose store is not the one that Raft
+ * expects, or belongs to a different incarnation. Raft resends lost messages.
  *
- * A link that carries Raft messages is paced. If it holds a frame back, the frame's round goes ahead, so bulk data ends no lease and starts no election.
+ * A link that carries Raft messages is paced. If it holds a frame back, the frame's round goes ahead, so bulk data ends
+ * no lease and starts no election.
  */
 export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void {
   const { self, incarnation, groupId, connections, sharedLinks, timing } = from;
@@ -57,8 +58,8 @@ function isHeartbeat(message: RaftMessage): boolean {
 }
 
 /**
- * Finds the end of the next frame, which holds messages to one member, up to the size of one append. One step may fill a follower's whole window, and on a slow
- * link the first entries should commit before the last have arrived.
+ * Finds the end of the next frame, which holds messages to one member, up to the size of one append. One step may fill
+ * a follower's whole window, and on a slow link the first entries should commit before the last have arrived.
  *
  * @returns the index at which the next frame starts
  */

@@ -1,7 +1,10 @@
 /** The array is compacted once this many items at its start were deleted, and they are at least half of it. */
 const STALE_MIN = 64;
 
-/** The batches of one session that were sent and not applied yet, by their numbers. These count from 1, and batches are applied in that order. */
+/**
+ * The batches of one session that were sent and not applied yet, by their numbers. These count from 1, and batches are
+ * applied in that order.
+ */
 export class SentBatches<T> {
   #items: (T | undefined)[] = [];
   /** The number of the item at index 0. */

@@ -78,8 +78,9 @@ export class AbandonStoreRule {
   }
 
   /**
-   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member or `autoRecover` waits. Their hosts may be back by
-   * now, and a refused connection or a different peer at their address proves that they have exited.
+   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member or `autoRecover`
+   * waits. Their hosts may be back by now, and a refused connection or a different peer at their address proves that
+   * they have exited.
    */
   probeVoters({ voters, incarnation }: RaftNode): void {
     const { context, directory, lost } = this.#options;
@@ -114,8 +115,9 @@ export class AbandonStoreRule {
   }
 
   /**
-   * The recovered incarnation to which this member yields now. A leader stops in the same event-loop tick as this check, so it accepts no command in
-   * between. Any other member first waits for a leader, whose log may have more commands.
+   * The recovered incarnation to which this member yields now. A leader stops in the same event-loop tick as this
+   * check, so it accepts no command in between. Any other member first waits for a leader, whose log may have more
+   * commands.
    */
   #successorOf(raftNode: RaftNode): IncarnationId | undefined {
     if (!raftNode.isLeader && !this.isLeaderlessForLong) return undefined;
@@ -148,9 +150,10 @@ export class AbandonStoreRule {
   }
 
   /**
-   * True if an observer's in-memory group can never have a leader again, and a new member is waiting. That member would otherwise follow the observer's dead
-   * incarnation forever. An observer connects to few members and can prove nothing about the rest. So once it knows that an in-memory member was lost, a voter
-   * that it never met counts as lost when discovery drops it.
+   * True if an observer's in-memory group can never have a leader again, and a new member is waiting. That member would
+   * otherwise follow the observer's dead incarnation forever. An observer connects to few members and can prove nothing
+   * about the rest. So once it knows that an in-memory member was lost, a voter that it never met counts as lost when
+   * discovery drops it.
    */
   #isPermanentlyLeaderless(raftNode: RaftNode): boolean {
     const { voters, leader, incarnation } = raftNode;
@@ -194,7 +197,10 @@ export class AbandonStoreRule {
       .some(({ status }) => status.incarnation === raftNode.incarnation && status.last.index > 0);
   }
 
-  /** True if this member follows a restored group, and could only form an empty one if it were free: it sees no backup and no other group. */
+  /**
+   * True if this member follows a restored group, and could only form an empty one if it were free: it sees no backup
+   * and no other group.
+   */
   #awaitsRestoredState({ incarnation }: RaftNode): boolean {
     if (!startsWithState(incarnation) || this.#options.self().status.isVolatile || this.#options.keepsBackup())
       return false;
@@ -202,9 +208,9 @@ export class AbandonStoreRule {
   }
 
   /**
-   * The current incarnation of a member that formed a group alone, if this learner still follows its previous one. The previous store is gone, so that incarnation
-   * never has a leader again, and the current one honors its guarantees. A member that cannot report that it left may have added voters, so in that case this takes
-   * some time.
+   * The current incarnation of a member that formed a group alone, if this learner still follows its previous one. The
+   * previous store is gone, so that incarnation never has a leader again, and the current one honors its guarantees. A
+   * member that cannot report that it left may have added voters, so in that case this takes some time.
    */
   #incarnationOfInitialMember(raftNode: RaftNode): IncarnationId | undefined {
     const [initialMember] = raftNode.voters;
@@ -233,7 +239,10 @@ export class AbandonStoreRule {
     return this.#servingRivalOf(raftNode) !== undefined;
   }
 
-  /** A restored group accepts no command while its `RestoreGate` waits for voters, so leaving it loses no acknowledged write. */
+  /**
+   * A restored group accepts no command while its `RestoreGate` waits for voters, so leaving it loses no acknowledged
+   * write.
+   */
   #servingRivalOf({ duties, incarnation }: RaftNode): IncarnationId | undefined {
     return duties.restoreGate.votersNeeded === undefined
       ? undefined

@@ -37,7 +37,11 @@ export class DroppedMembers {
     return this.#dropped.map((entry) => describePeer(entry.id, entry));
   }
 
-  /** Called at least once a second. @returns true if a member that discovery no longer lists has turned out to be gone */
+  /**
+   * Called at least once a second.
+   *
+   * @returns true if a member that discovery no longer lists has turned out to be gone
+   */
   update(): boolean {
     const directory = this.#directory;
     let isAnyGone = false;

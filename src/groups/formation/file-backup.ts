@@ -6,7 +6,12 @@ import type { Currency, ExportSummary } from "./state-export.ts";
 
 const READ_BYTES = 1_024 * 1_024;
 
-/** The backup of a state in a file is that file, with every command that this member has applied, or up to one that blocks it. @throws `snapshot-refused`, `storage-full`; the reason of `signal` */
+/**
+ * The backup of a state in a file is that file, with every command that this member has applied, or up to one that
+ * blocks it.
+ *
+ * @throws `snapshot-refused`, `storage-full`; the reason of `signal`
+ */
 export async function* backUpFile(
   file: StateFile,
   { driver: { raft }, replica }: RaftNode,
@@ -26,7 +31,8 @@ export async function* backUpFile(
     const frozen = await (signal === undefined ? freezing : orAborted(freezing, signal));
     // After a restart, the file is ahead of a replica that has no leader yet.
     const filePosition = Math.max(position, frozen.position ?? 0);
-    // A member that lost its store, or is still copying the database, has an empty file. That must not replace the operator's last backup.
+    // A member that lost its store, or is still copying the database, has an empty file. That must not replace the
+    // operator's last backup.
     if (filePosition === 0 && currency !== "confirmed") throw noState();
     for (let at = 0; at < frozen.bytes; at += READ_BYTES) {
       signal?.throwIfAborted();

@@ -6,7 +6,10 @@ import { startOf } from "../log/start-positions.ts";
 import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../peers/member-status-codec.ts";
 import { isSucceeded } from "./successor-rule.ts";
 
-/** With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that member may be unable to form the group. */
+/**
+ * With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that
+ * member may be unable to form the group.
+ */
 const CONTENDER_DELAYS = 5;
 
 /** A member, as its own status describes it. */
@@ -18,32 +21,48 @@ export interface Seen {
 /** What a member with a free store knows when it decides. */
 export interface FormationView {
   readonly self: Seen;
-  /** The number of members needed to form the group. Undefined for a member that never votes, and so never forms one. */
+  /**
+   * The number of members needed to form the group. Undefined for a member that never votes, and so never forms one.
+   */
   readonly expect: number | undefined;
   /** All connected members, in any order. */
   readonly others: readonly Seen[];
-  /** Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from this one. */
+  /**
+   * Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from
+   * this one.
+   */
   readonly awaited: readonly PeerId[];
   /** A member that may serve the group is kept apart by a rule, or has not answered its first dial. Default: false. */
   readonly mayExistElsewhere?: boolean;
   /** Another member has reported that it lost its store. Default: false. */
   readonly knowsOfLostStore?: boolean;
-  /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
+  /**
+   * A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1`
+   * waits for this.
+   */
   readonly isDiscoveryComplete: boolean;
-  /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
+  /**
+   * Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was
+   * reached by mistake.
+   */
   readonly bootstrapPeers: readonly PeerId[];
   /** The operator discarded this incarnation in favor of another one. */
   readonly discarded?: IncarnationId | undefined;
   /** Incarnations whose voters are all permanently lost. */
   readonly extinct: readonly IncarnationId[];
-  /** Incarnations that named this member as an initial member, which it declined because it has a backup to restore. They can never open. */
+  /**
+   * Incarnations that named this member as an initial member, which it declined because it has a backup to restore.
+   * They can never open.
+   */
   readonly declined: readonly IncarnationId[];
 }
 
 export type FormationStep =
   /** Nothing to do until the view changes. */
   | { readonly type: "wait" }
-  /** Form the group with these voters, once this has been the decision for `afterDelays` consecutive bootstrap delays. */
+  /**
+   * Form the group with these voters, once this has been the decision for `afterDelays` consecutive bootstrap delays.
+   */
   | { readonly type: "found"; readonly voters: readonly MemberId[]; readonly afterDelays: number }
   /** Follow this incarnation, which is open. */
   | { readonly type: "follow"; readonly incarnation: IncarnationId }
@@ -55,16 +74,19 @@ export type FormationStep =
  *
  * 1. A member never forms a group while it sees an open incarnation or a leader. It follows an open incarnation. Among
  *    rivals, it picks that of the bootstrap peers, or else the lowest ID, but never one whose members are about to move
- *    to another. It avoids an outranked one, unless its bootstrap addresses lead there and not to the older one. If there is only a leader, it waits
- *    for that leader to name this member or open its incarnation.
- * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each other member waits one delay per lower ID
- *    that it sees or may see soon, so that rivals are rare. They are harmless, because only one incarnation can open.
- * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group could acknowledge writes
- *    too, so it waits much longer for each member that has a lower ID or is already bound to an incarnation.
- * 4. A member with a backup to restore forms the group once `expect` members are connected, and `RestoreGate` holds it until they are voters. The others wait
- *    for that member, however long its disk takes. Of several with a backup, the lowest id goes first.
- * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` and
- *    may form the group are eligible.
+ *    to another. It avoids an outranked one, unless its bootstrap addresses lead there and not to the older one. If
+ *    there is only a leader, it waits for that leader to name this member or open its incarnation.
+ * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each
+ *    other member waits one delay per lower ID that it sees or may see soon, so that rivals are rare. They are
+ *    harmless, because only one incarnation can open.
+ * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group
+ *    could acknowledge writes too, so it waits much longer for each member that has a lower ID or is already bound to
+ *    an incarnation.
+ * 4. A member with a backup to restore forms the group once `expect` members are connected, and `RestoreGate` holds it
+ *    until they are voters. The others wait for that member, however long its disk takes. Of several with a backup, the
+ *    lowest id goes first.
+ * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy
+ *    `require.vote` and may form the group are eligible.
  * 6. A member that is still waiting for answers neither forms the group nor is named as an initial member.
  * 7. No member forms an empty group next to one that has lost its store, which would then join it and forget the loss.
  */
@@ -111,8 +133,8 @@ export function decideFormation(view: FormationView): FormationStep {
 }
 
 /**
- * Decides whether a voter starts a new group's first election. The member that formed the group does, unless only some of the voters are reluctant.
- * Then the normal voter with the lowest ID does.
+ * Decides whether a voter starts a new group's first election. The member that formed the group does, unless only some
+ * of the voters are reluctant. Then the normal voter with the lowest ID does.
  */
 export function campaignsFirst(self: Seen, otherVoters: readonly Seen[], hasFormedGroup: boolean): boolean {
   const voters = [self, ...otherVoters];
@@ -121,8 +143,8 @@ export function campaignsFirst(self: Seen, otherVoters: readonly Seen[], hasForm
 }
 
 /**
- * Decides whether a free member may accept a genesis that names it. Its sender may have asked other addresses than this member, or none, so the member
- * needs its own answers, and none of them may show an open incarnation or a lost store.
+ * Decides whether a free member may accept a genesis that names it. Its sender may have asked other addresses than this
+ * member, or none, so the member needs its own answers, and none of them may show an open incarnation or a lost store.
  */
 export function mayAcceptGenesis(view: FormationView): boolean {
   const { isHoldingBack, neverForms, isRestoring } = view.self.status;
@@ -131,7 +153,10 @@ export function mayAcceptGenesis(view: FormationView): boolean {
   return isHoldingBack !== true && neverForms !== true && type !== "follow" && type !== "undecided";
 }
 
-/** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */
+/**
+ * Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because
+ * it is about to lead.
+ */
 function contendersOf({ self, others }: FormationView): number {
   return others.filter(
     ({ peer, status }) => status.canVote && (status.role === "free" ? peer < self.peer : status.role === "voter"),
@@ -149,8 +174,9 @@ function areInitialMembersHere(view: FormationView, expect: number, free: number
 }
 
 /**
- * True if `self` must not form the group, because another member has a backup to restore. If both have one, the lower ID goes first, unless
- * the other has started to bind its store. A member that never votes cannot restore its backup, and only blocks members that have none.
+ * True if `self` must not form the group, because another member has a backup to restore. If both have one, the lower
+ * ID goes first, unless the other has started to bind its store. A member that never votes cannot restore its backup,
+ * and only blocks members that have none.
  */
 export function restoresBefore({ peer, status }: Seen, self: Seen): boolean {
   if (!status.isRestoring || !self.status.isRestoring) return status.isRestoring;
@@ -188,8 +214,9 @@ export function joinableIncarnations(
 }
 
 /**
- * True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn. If the bootstrap peers lead to this
- * incarnation, they must lead to the older one too, because the member that defers may have the address of a different cluster.
+ * True if a member of the incarnation defers to an older one that has a member here, and that does not defer in turn.
+ * If the bootstrap peers lead to this incarnation, they must lead to the older one too, because the member that defers
+ * may have the address of a different cluster.
  */
 function isOutranked(
   incarnation: IncarnationId | undefined,
@@ -218,15 +245,18 @@ export interface ProvisionalView {
 }
 
 /**
- * Decides whether to quarantine a store whose incarnation is not open. Such an incarnation has acknowledged nothing, so nothing is lost.
+ * Decides whether to quarantine a store whose incarnation is not open. Such an incarnation has acknowledged nothing, so
+ * nothing is lost.
  *
  * - It can never open, because one of its voters has a backup to restore and declines it.
  * - Its leader sees a member with a backup to restore. Only the leader decides this, because only it knows that the
  *   opening entry has not been written; another voter may already hold that entry.
- * - A majority of its voters has another incarnation or other stores. Then it will never have a leader. If it has a leader, one such voter is enough, since
- *   it will never open.
- * - Its leader meets the leader of a better incarnation. An open one is better, then one that more voters hold, then the one with the lower id.
- * - Its leader could not open it in time, although enough members are connected to form another one, or another one is open.
+ * - A majority of its voters has another incarnation or other stores. Then it will never have a leader. If it has a
+ *   leader, one such voter is enough, since it will never open.
+ * - Its leader meets the leader of a better incarnation. An open one is better, then one that more voters hold, then
+ *   the one with the lower id.
+ * - Its leader could not open it in time, although enough members are connected to form another one, or another one is
+ *   open.
  * - It has had no leader for that time, for the same reasons.
  */
 export function shouldSetAside(view: ProvisionalView): boolean {
@@ -245,7 +275,10 @@ export function shouldSetAside(view: ProvisionalView): boolean {
   return eligible.length + 1 >= view.expect && !holdAll(view);
 }
 
-/** True if the incarnation started with a state, from a backup or from `recover`. False for all that 0.1.0 or 0.2.0 created. */
+/**
+ * True if the incarnation started with a state, from a backup or from `recover`. False for all that 0.1.0 or 0.2.0
+ * created.
+ */
 export function startsWithState(incarnation: IncarnationId | undefined): boolean {
   return startOf(incarnation).position > 0;
 }
@@ -257,7 +290,10 @@ export function isBeingRestored(incarnation: IncarnationId, others: readonly See
   return startsWithState(incarnation) && !others.some(hasServed);
 }
 
-/** The members that show a different incarnation to be serving: its leader, or its followers if that leader is out of reach. */
+/**
+ * The members that show a different incarnation to be serving: its leader, or its followers if that leader is out of
+ * reach.
+ */
 export function servingElsewhere(incarnation: IncarnationId, others: readonly Seen[]): readonly Seen[] {
   const isOutOfReach = (leader: PeerId | undefined): boolean =>
     leader !== undefined && !others.some(({ peer }) => peer === leader);
@@ -267,15 +303,19 @@ export function servingElsewhere(incarnation: IncarnationId, others: readonly Se
   );
 }
 
-/** The serving incarnation to which all members of a restored one that has never served give way. Never one that started empty: the backup may be gone. */
+/**
+ * The serving incarnation to which all members of a restored one that has never served give way. Never one that started
+ * empty: the backup may be gone.
+ */
 export function servingRival(incarnation: IncarnationId, others: readonly Seen[]): IncarnationId | undefined {
   if (!isBeingRestored(incarnation, others)) return undefined;
   return others.find(({ status }) => status.isServing && startsWithState(status.incarnation))?.status.incarnation;
 }
 
 /**
- * True if a restored group that has never served, and that no other member follows, has to give way to another restored one. That group has more members or
- * the lower id. This happens if its only voter was down while the others restored their own backup.
+ * True if a restored group that has never served, and that no other member follows, has to give way to another restored
+ * one. That group has more members or the lower id. This happens if its only voter was down while the others restored
+ * their own backup.
  */
 export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[]): boolean {
   const membersOf = (id: IncarnationId): number =>
@@ -345,8 +385,9 @@ function holdAll(view: ProvisionalView): boolean {
 }
 
 /**
- * True if an observer can no longer follow its incarnation, while another one is open and has a leader. This applies only to observers, which never vote, because a
- * majority of voters may still return. The observer leaves only if it will follow the other incarnation, because it might otherwise loop.
+ * True if an observer can no longer follow its incarnation, while another one is open and has a leader. This applies
+ * only to observers, which never vote, because a majority of voters may still return. The observer leaves only if it
+ * will follow the other incarnation, because it might otherwise loop.
  */
 export function isGone(own: MemberStatus, others: readonly Seen[], bootstrapPeers: readonly PeerId[] = []): boolean {
   if (own.incarnation === undefined || own.distance < DISTANCE_MAX) return false;

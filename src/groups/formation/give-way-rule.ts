@@ -6,14 +6,15 @@ import type { GaveWay } from "../peers/precedence-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { Seen } from "./formation-rules.ts";
 
-// Extends `merge-rule.ts` to a young group that has had several voters. No acknowledged command is lost, whatever fails or arrives late, because each
-// member leaves only if its own log has no command at that moment.
+// Extends `merge-rule.ts` to a young group that has had several voters. No acknowledged command is lost, whatever fails
+// or arrives late, because each member leaves only if its own log has no command at that moment.
 
 /**
- * True if this leader can show that its group has acknowledged no command and answered no strong read, and that its members would follow it.
+ * True if this leader can show that its group has acknowledged no command and answered no strong read, and that its
+ * members would follow it.
  *
- * Reads are not logged, so every member that has ever voted must report that it answered none. A report counts only from this term or a later one,
- * because its sender can then no longer answer as an earlier leader.
+ * Reads are not logged, so every member that has ever voted must report that it answered none. A report counts only
+ * from this term or a later one, because its sender can then no longer answer as an earlier leader.
  */
 export function mayGiveWay(leader: RaftNode, others: readonly Seen[]): boolean {
   const { incarnation, term, self, driver, replica } = leader;
@@ -31,7 +32,10 @@ export function mayGiveWay(leader: RaftNode, others: readonly Seen[]): boolean {
     .every((voter) => voter === self || hasAnsweredNothing(voter));
 }
 
-/** True if this member follows a leader's decision to give way. In a later term it stays, because the group may have served again. */
+/**
+ * True if this member follows a leader's decision to give way. In a later term it stays, because the group may have
+ * served again.
+ */
 export function mayFollow(member: RaftNode, { incarnation, term }: GaveWay): boolean {
   return member.incarnation === incarnation && member.term <= term && entriesIfBlank(member.driver.raft) !== undefined;
 }

@@ -17,7 +17,8 @@ type Own = Pick<RaftNode, "incarnation" | "timeMs">;
  * highest one therefore counts, and a late report never makes an incarnation younger. An age is *exact* if members have
  * passed it on ever since the group formed.
  *
- * With `clock: "wall"`, group time overstates the age if the clock was behind at formation, so an exact age overrides it.
+ * With `clock: "wall"`, group time overstates the age if the clock was behind at formation, so an exact age overrides
+ * it.
  *
  * For example, a group runs for a minute, and then all members are down for a day. Afterwards no member has the exact
  * age: `minMs` is the minute of group time, and `maxMs` is about a day, according to the wall clock.
@@ -57,7 +58,10 @@ export class GroupAges {
     return known === undefined ? 0 : this.#nowMs - known.startMs;
   }
 
-  /** The least age that this member's incarnation can have. Group time is in the log, so this survives a restart of all members. */
+  /**
+   * The least age that this member's incarnation can have. Group time is in the log, so this survives a restart of all
+   * members.
+   */
   minMs({ incarnation, timeMs }: Own): number {
     if (this.#prefersExact(incarnation) && this.isExact(incarnation)) return Math.floor(this.reportedMs(incarnation));
     const { position, tokenBase } = startOf(incarnation);
@@ -68,9 +72,11 @@ export class GroupAges {
   }
 
   /**
-   * The greatest age that this member's incarnation can have. `Infinity` if that is in doubt, or if it did not start empty.
+   * The greatest age that this member's incarnation can have. `Infinity` if that is in doubt, or if it did not start
+   * empty.
    *
-   * After a restart of all members, only the wall clock shows how long they were down. It can add to the age or put it in doubt, but never lowers it.
+   * After a restart of all members, only the wall clock shows how long they were down. It can add to the age or put it
+   * in doubt, but never lowers it.
    */
   maxMs(own: Own): number {
     const startMs = emptyStartMs(own.incarnation);
@@ -90,7 +96,10 @@ export class GroupAges {
   }
 }
 
-/** The group time at which an incarnation started empty. Undefined if it started with a state, or if its id does not show the time. */
+/**
+ * The group time at which an incarnation started empty. Undefined if it started with a state, or if its id does not
+ * show the time.
+ */
 function emptyStartMs(incarnation: IncarnationId): number | undefined {
   const { tokenBase } = startOf(incarnation);
   return tokenBase > 0 && tokenBase < START_MAX ? tokenBase / 1_000 : undefined;

@@ -24,7 +24,10 @@ export class Inquiry {
   /** Likewise for the nodes that have a store of the group, but have not joined it. */
   readonly #unjoined = new Map<PeerId, string>();
 
-  /** @param onChange - called when an address has answered. The member already learns of changes to entries and connections */
+  /**
+   * @param onChange - called when an address has answered. The member already learns of changes to entries and
+   * connections
+   */
   constructor(context: InquiryContext, directory: PeerDirectory, onChange: () => void) {
     this.#context = context;
     this.#directory = directory;
@@ -38,14 +41,18 @@ export class Inquiry {
   }
 
   /**
-   * What a new group waits for. Unlike `unanswered`, it omits the addresses of dead hosts, for which this node has already waited. It adds the nodes
-   * that have the group on disk, because they can answer only once they have joined it.
+   * What a new group waits for. Unlike `unanswered`, it omits the addresses of dead hosts, for which this node has
+   * already waited. It adds the nodes that have the group on disk, because they can answer only once they have joined
+   * it.
    */
   get silent(): readonly string[] {
     return [...this.#addresses.silent(), ...this.#silentMembers, ...this.#unjoinedNodes];
   }
 
-  /** Empty for a group that starts from the application's export, because that is how an application moves a closed group to another node. */
+  /**
+   * Empty for a group that starts from the application's export, because that is how an application moves a closed
+   * group to another node.
+   */
   get #unjoinedNodes(): Iterable<string> {
     const { connections, from, groupId } = this.#context;
     if (from !== undefined) return [];

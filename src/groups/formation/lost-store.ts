@@ -13,7 +13,10 @@ import type { MemberContext } from "../driver/member-context.ts";
  * waits for the operator to restore a backup.
  */
 export class LostStore {
-  /** The other members that have reported such a loss. One stays here while it is away, because it must restart to restore a backup. */
+  /**
+   * The other members that have reported such a loss. One stays here while it is away, because it must restart to
+   * restore a backup.
+   */
   readonly peers = new Set<PeerId>();
   readonly #context: Pick<MemberContext, "scope" | "logger" | "name" | "connections" | "roles">;
   #isLost = false;
@@ -46,7 +49,10 @@ export class LostStore {
     }
   }
 
-  /** Called when the member has the group's state again. If the marker file cannot be deleted, it does no harm, and the next start retries. */
+  /**
+   * Called when the member has the group's state again. If the marker file cannot be deleted, it does no harm, and the
+   * next start retries.
+   */
   onJoined(): void {
     const { scope, logger, name } = this.#context;
     const mark = this.#mark;

@@ -19,10 +19,12 @@ export type MergeAnswer = "take" | "refuse" | "open" | "later-term";
 /**
  * Decides whether the members of a different group may follow this leader instead. A pure function.
  *
- * The requesting group has no session or command, and acknowledges nothing until it has the response, so both descriptions hold at the same time.
+ * The requesting group has no session or command, and acknowledges nothing until it has the response, so both
+ * descriptions hold at the same time.
  *
  * 1. Of two unused incarnations the open one stays, or else the one with the lower id. A used one always stays.
- * 2. A strong read of the asker showed an empty group. This leader must then be unused too: it might hold a command that was acknowledged before that read.
+ * 2. A strong read of the asker showed an empty group. This leader must then be unused too: it might hold a command
+ *    that was acknowledged before that read.
  * 3. Applications use terms for fencing, so the group continues in a later term than the requester's.
  */
 export function decideMerge(own: LeaderPromises, asker: Omit<LeaderPromises, "isUsed">): MergeAnswer {

@@ -1,8 +1,9 @@
 import type { IncarnationId } from "../../storage/index.ts";
 
 /**
- * Every reason for which a member gives up a readable store, by the code that decides it. The text is logged, and is kept with the quarantined store.
- * A corrupt store never gets this far, because `src/storage` quarantines it while opening it.
+ * Every reason for which a member gives up a readable store, by the code that decides it. The text is logged, and is
+ * kept with the quarantined store. A corrupt store never gets this far, because `src/storage` quarantines it while
+ * opening it.
  */
 export const QUARANTINE_REASONS = {
   // `AbandonStoreRule`, in this order: the store's incarnation can never serve again.

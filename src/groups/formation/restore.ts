@@ -9,7 +9,10 @@ import { readFacts, readImport } from "./state-export.ts";
 
 /** How often an unrestorable backup is checked again, because an operator may replace or delete it. */
 const CHECK_EVERY_MS = 5_000;
-/** A node that starts within this time with the same backup is part of the same restore. Later, its operator probably wants to go back to that backup. */
+/**
+ * A node that starts within this time with the same backup is part of the same restore. Later, its operator probably
+ * wants to go back to that backup.
+ */
 const SAME_RESTORE_MS = 3_600_000;
 const RESTORE_AGAIN =
   "to restore it, check the file in an empty directory, stop all nodes, run `mosaik discard` for this group on each, and run `mosaik restore`";
@@ -82,7 +85,8 @@ export class Restore {
   }
 
   /**
-   * Reads the backup for a free store, and again whenever it is replaced. Resolves once the store is bound or the backup is deleted.
+   * Reads the backup for a free store, and again whenever it is replaced. Resolves once the store is bound or the
+   * backup is deleted.
    *
    * @param onChange - called when the state to start from changes or disappears
    */
@@ -110,7 +114,10 @@ export class Restore {
     return this.#backup === undefined ? undefined : this.#read?.state;
   }
 
-  /** True if the backup with this state is still pending. If it was replaced or deleted, the state is dropped and `follow` handles the rest. */
+  /**
+   * True if the backup with this state is still pending. If it was replaced or deleted, the state is dropped and
+   * `follow` handles the rest.
+   */
   async isCurrent(state: Replica): Promise<boolean> {
     const found = await this.#backups?.find(this.#context.name);
     if (this.#read?.state !== state) return false;
@@ -157,7 +164,8 @@ export class Restore {
   /**
    * The store is bound to a restored group that may not have served yet. The backup stays until `release` or `resume`.
    *
-   * @param isSpare - the group is being restored right now from another node's backup, so it is no failure if this one stays unused
+   * @param isSpare - the group is being restored right now from another node's backup, so it is no failure if this one
+   * stays unused
    */
   keep(isSpare: boolean): void {
     this.#round++;
@@ -184,7 +192,10 @@ export class Restore {
     await this.find();
   }
 
-  /** The store is bound to an incarnation that this node did not restore. That is a problem, unless another node has just restored the same backup. */
+  /**
+   * The store is bound to an incarnation that this node did not restore. That is a problem, unless another node has
+   * just restored the same backup.
+   */
   async endUnused(incarnation: IncarnationId): Promise<void> {
     this.#round++;
     const { env, scope, name } = this.#context;

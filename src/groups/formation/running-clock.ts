@@ -25,7 +25,10 @@ export class RunningClock {
     this.#readUs = clock.monotonicUs();
   }
 
-  /** The first pause is not counted. Each later one counts as `GAP_US_MAX`, so that the wait ends even if the process keeps blocking. */
+  /**
+   * The first pause is not counted. Each later one counts as `GAP_US_MAX`, so that the wait ends even if the process
+   * keeps blocking.
+   */
   readElapsedUs(): number {
     const gapUs = this.#clock.monotonicUs() - this.#readUs;
     this.#readUs += gapUs;

@@ -1,4 +1,7 @@
-/** The backup of a database is an ordinary SQLite file. This recognizes one without loading SQLite, which checks its content when it imports it. */
+/**
+ * The backup of a database is an ordinary SQLite file. This recognizes one without loading SQLite, which checks its
+ * content when it imports it.
+ */
 import { createHash } from "node:crypto";
 import { mosaikError } from "../../env/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
@@ -14,7 +17,10 @@ export function isSqliteFile(start: Uint8Array): boolean {
   return String.fromCharCode(...start.subarray(0, MAGIC.length)) === MAGIC;
 }
 
-/** @param start - the first bytes of a file, as Latin-1 @throws `snapshot-refused` if they are SQL statements */
+/**
+ * @param start - the first bytes of a file, as Latin-1
+ * @throws `snapshot-refused` if they are SQL statements
+ */
 export function checkNotSqlDump(start: string): void {
   if (!/^(\xef\xbb\xbf)?\s*(--|\/\*|(PRAGMA|BEGIN|CREATE|DROP|INSERT|SET)[\s;])/i.test(start)) return;
   throw damaged("this is a SQL dump, not a SQLite database: convert it with `sqlite3 new.sqlite < dump.sql`");
@@ -61,7 +67,11 @@ export class SqliteScan {
     this.#hash.update(bytes);
   }
 
-  /** Returns what identifies the file, in place of the incarnation that an export names. @throws `snapshot-refused` */
+  /**
+   * Returns what identifies the file, in place of the incarnation that an export names.
+   *
+   * @throws `snapshot-refused`
+   */
   end(): IncarnationId {
     if (!Number.isInteger(this.#bytes / pageBytesOf(this.#header)) || this.#bytes < declaredBytes(this.#header))
       throw damaged("the SQLite file is damaged or truncated");

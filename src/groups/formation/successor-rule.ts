@@ -7,9 +7,11 @@ type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins" 
 
 /**
  * True if the incarnation of `later` was recovered from a log that holds all committed entries of this member, whose
- * own incarnation has no leader, or if this member reports that it yields. It then rejoins the later one, and the two are not rivals.
+ * own incarnation has no leader, or if this member reports that it yields. It then rejoins the later one, and the two
+ * are not rivals.
  *
- * By Raft's election rule, a log holds all committed entries of another one if it ends in a later term, or in the same term and not before it.
+ * By Raft's election rule, a log holds all committed entries of another one if it ends in a later term, or in the same
+ * term and not before it.
  */
 export function isSucceeded({ incarnation, leader, last, precedence }: Lineage, later: Lineage): boolean {
   const origin = later.origins.find((one) => one.incarnation === incarnation);
@@ -18,8 +20,9 @@ export function isSucceeded({ incarnation, leader, last, precedence }: Lineage, 
 }
 
 /**
- * True if the log that ended at `end` holds every command of this one, committed or not. Two logs are identical up to any entry that the leader of
- * `end.term` appended before `end`, so this log must have no command after the last such entry. A compacted part may hold one.
+ * True if the log that ended at `end` holds every command of this one, committed or not. Two logs are identical up to
+ * any entry that the leader of `end.term` appended before `end`, so this log must have no command after the last such
+ * entry. A compacted part may hold one.
  */
 export function holdsAllCommands(end: LogPosition, log: Pick<Raft, "base" | "last" | "entry">): boolean {
   const isShared = ({ index, term }: LogPosition): boolean => term === end.term && index <= end.index;

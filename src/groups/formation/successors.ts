@@ -10,8 +10,8 @@ type LogHolder = Pick<RaftNode, "incarnation" | "isLeader" | "leader"> & {
 /**
  * The connected members of incarnations that were recovered from this one, and that cover all commands of this member.
  *
- * A leader's uncommitted commands may still be acknowledged, so the successor must hold those too, and it must serve. For any other member, a log that
- * Raft's election rule does not rank above the recovered one is enough.
+ * A leader's uncommitted commands may still be acknowledged, so the successor must hold those too, and it must serve.
+ * For any other member, a log that Raft's election rule does not rank above the recovered one is enough.
  */
 export function successorsOf(raftNode: LogHolder, others: readonly Seen[]): readonly Seen[] {
   const { incarnation, isLeader, driver } = raftNode;
@@ -24,7 +24,9 @@ export function successorsOf(raftNode: LogHolder, others: readonly Seen[]): read
   });
 }
 
-/** True if this member is about to join a successor. A member that follows a leader leaves the decision to that leader. */
+/**
+ * True if this member is about to join a successor. A member that follows a leader leaves the decision to that leader.
+ */
 export function isYielding(raftNode: LogHolder, others: readonly Seen[]): boolean {
   if (successorsOf(raftNode, others).length === 0) return false;
   const { leader, isLeader, incarnation } = raftNode;

@@ -16,8 +16,8 @@ interface Opening {
 }
 
 /**
- * The sessions according to the leader's log, including unapplied entries. This lets the leader append a session's batches without gaps or duplicates, and none
- * after the session's end, whichever leader received them before.
+ * The sessions according to the leader's log, including unapplied entries. This lets the leader append a session's
+ * batches without gaps or duplicates, and none after the session's end, whichever leader received them before.
  */
 export class AppendedSessions {
   readonly #replica: { readonly sessions: SessionTable };

@@ -10,7 +10,10 @@ export function supportsSpreading(connection: MemberConnection): boolean {
   return (connection.link.features & GROUP_FEATURE.spreading) !== 0;
 }
 
-/** Remembers that a requested transfer chose this member as the leader, until a different member leads. Spreading does not move such a leader. */
+/**
+ * Remembers that a requested transfer chose this member as the leader, until a different member leads. Spreading does
+ * not move such a leader.
+ */
 export class ChosenLeader {
   readonly #nowUs: () => number;
   /** The term in which this member was last named in a request. */
@@ -37,7 +40,10 @@ export class ChosenLeader {
     this.#offeredIn = term;
   }
 
-  /** The leader of `term` told this member to take over. Before 0.3.0, that counts as requested unless the leader has a visible reason to step down. */
+  /**
+   * The leader of `term` told this member to take over. Before 0.3.0, that counts as requested unless the leader has a
+   * visible reason to step down.
+   */
   onHandedOver(by: MemberConnection, term: Term): void {
     const { isLeaving, isReluctant, isFull } = by.status;
     if (supportsSpreading(by) || isLeaving || isReluctant || isFull || term === this.#offeredIn) return;

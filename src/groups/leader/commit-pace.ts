@@ -3,7 +3,10 @@ import type { Index, MemberId, ProgressStatus, Raft } from "../../raft/index.ts"
 
 /** A commit is overdue once it takes this many times as long as usual, within these bounds. */
 const OVERDUE = { factor: 2, msMin: 5, msMax: 20 } as const;
-/** A follower that postpones its syncs has acknowledged an entry this long after its commit. One that has not is catching up. */
+/**
+ * A follower that postpones its syncs has acknowledged an entry this long after its commit. One that has not is
+ * catching up.
+ */
 const POSTPONED_MS_MAX = 150;
 /** The weight of the latest commit in the moving average. */
 const LATEST_WEIGHT = 1 / 8;
@@ -21,7 +24,10 @@ export class CommitPace {
   readonly #raft: PacedRaft;
   /** For each follower, the last entry that it got before its commit, and therefore stores immediately. */
   readonly #urgentUpTo = new Map<MemberId, Index>();
-  /** The followers that a commit overtook although they got its entries in time, and that have not kept up with one since. */
+  /**
+   * The followers that a commit overtook although they got its entries in time, and that have not kept up with one
+   * since.
+   */
   readonly #slow = new Map<MemberId, TimedIndex>();
   #isOwnDiskSlow = false;
   /** The entry whose commit is being timed. */

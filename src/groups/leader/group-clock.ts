@@ -16,12 +16,12 @@ interface Reading {
 }
 
 /**
- * One member's estimate of the group's time, so that a new leader continues where the previous one stopped. Replicas never read it: their time comes
- * from entries.
+ * One member's estimate of the group's time, so that a new leader continues where the previous one stopped. Replicas
+ * never read it: their time comes from entries.
  *
- * The estimate is at most the last stamp in the log plus the real time since that stamp was written, so no lease or TTL ends early. That is why each
- * term has a separate reading. A leader that restarted may have lost time, and a member that kept counting from an earlier term must not add that time
- * after the leader has granted leases by its own clock.
+ * The estimate is at most the last stamp in the log plus the real time since that stamp was written, so no lease or TTL
+ * ends early. That is why each term has a separate reading. A leader that restarted may have lost time, and a member
+ * that kept counting from an earlier term must not add that time after the leader has granted leases by its own clock.
  */
 export class GroupClock {
   readonly #monotonicUs: () => number;
@@ -63,7 +63,10 @@ export class GroupClock {
     this.#readings.delete(Math.min(...[...this.#readings.keys()].filter((term) => term !== this.#term)));
   }
 
-  /** Returns the clock for one term as the leader. It starts at the current estimate, and ignores whatever this member learns later. */
+  /**
+   * Returns the clock for one term as the leader. It starts at the current estimate, and ignores whatever this member
+   * learns later.
+   */
   lead(last: Stamp): () => number {
     this.follow(last);
     const start = this.#readings.get(last.term);

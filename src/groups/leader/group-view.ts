@@ -30,7 +30,10 @@ export interface GroupView extends OrdinalView, ZoneView {
   readonly expect?: number | undefined;
   /** The number of voters that a restored group needs before it serves. */
   readonly votersNeeded?: number | undefined;
-  /** True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until both are known. */
+  /**
+   * True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until
+   * both are known.
+   */
   isPromotable(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
   readonly roles?: Pick<RolePermissions, "refuses"> | undefined;

@@ -4,14 +4,18 @@ import { votersOf } from "../log/entry-codec.ts";
 import { encodeJoinOrder, joinOrderIn, LISTED_MAX } from "../log/join-order-record.ts";
 import { peerOf } from "../log/member-id.ts";
 
-/** No peer is added while this many listed ones are present. A full list then drops only peers from its second half, so a restart costs no early rank. */
+/**
+ * No peer is added while this many listed ones are present. A full list then drops only peers from its second half, so
+ * a restart costs no early rank.
+ */
 const PRESENT_MAX = LISTED_MAX / 2;
 
 type Log = Pick<Raft, "base" | "commit" | "entry" | "entriesFrom" | "snapshot" | "term" | "voters">;
 
 /**
- * The order in which the peers with a disk first joined the group. The leader records it in the log, so that it outlasts leaders and restarts and
- * depends on no clock. Snapshots have no space for it, so the leader repeats the record once a snapshot covers it.
+ * The order in which the peers with a disk first joined the group. The leader records it in the log, so that it
+ * outlasts leaders and restarts and depends on no clock. Snapshots have no space for it, so the leader repeats the
+ * record once a snapshot covers it.
  */
 export class JoinOrder {
   readonly #raft: Log;
@@ -69,7 +73,10 @@ export class JoinOrder {
   }
 }
 
-/** Appends the unlisted peers. A full list drops its last absent one for each. Returns `listed` itself if nothing changes. */
+/**
+ * Appends the unlisted peers. A full list drops its last absent one for each. Returns `listed` itself if nothing
+ * changes.
+ */
 function withNewcomers(listed: readonly PeerId[], present: readonly PeerId[]): readonly PeerId[] {
   let peers = listed;
   const newcomers = present.filter((peer) => !listed.includes(peer));

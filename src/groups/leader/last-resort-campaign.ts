@@ -11,8 +11,9 @@ export interface LastResortView {
 }
 
 /**
- * Decides when a voter that never leads has to lead anyway. This happens when all members that may lead have lost their votes, because only a leader can
- * promote them again. Such a leader promotes voters, serves no requests, and transfers leadership to the first member that may lead.
+ * Decides when a voter that never leads has to lead anyway. This happens when all members that may lead have lost their
+ * votes, because only a leader can promote them again. Such a leader promotes voters, serves no requests, and transfers
+ * leadership to the first member that may lead.
  */
 export class LastResortCampaign {
   readonly #timing: Timing;
@@ -24,7 +25,11 @@ export class LastResortCampaign {
     this.#ticks = ticks(timing.removeDeadAfterMs);
   }
 
-  /** Counts ticks. @returns true if this member should start an election */
+  /**
+   * Counts ticks.
+   *
+   * @returns true if this member should start an election
+   */
   isDue(count: number, { isLeaderless, incarnation, others }: LastResortView): boolean {
     if (this.#timing.neverLeads !== true) return false;
     const isSuccessorHere = others.some(({ status }) => couldLead(status, incarnation));

@@ -37,8 +37,9 @@ export type OldestSession = (isEnding: (session: SessionIndex) => boolean) => Se
 
 /**
  * Turns requests into log entries during one term of leadership.
- * It appends each session's batches exactly once, in order and without gaps, and stamps them with the group's time. It also opens a new group's incarnation. On
- * election, it reads the state of the sessions from the replica and from the unapplied entries.
+ * It appends each session's batches exactly once, in order and without gaps, and stamps them with the group's time. It
+ * also opens a new group's incarnation. On election, it reads the state of the sessions from the replica and from the
+ * unapplied entries.
  */
 export class LeaderAppender {
   readonly term: Term;
@@ -58,8 +59,8 @@ export class LeaderAppender {
   #uncommittedBytes = 0;
   #openAt: Index | undefined;
   /**
-   * The index of the second *open* entry. The leader acknowledges nothing until it is committed. It proves to later leaders that all initial voters had the
-   * log, which a lost voter can no longer confirm.
+   * The index of the second *open* entry. The leader acknowledges nothing until it is committed. It proves to later
+   * leaders that all initial voters had the log, which a lost voter can no longer confirm.
    */
   #establishedAt: Index | undefined;
   #wantsOpen = false;
@@ -100,7 +101,10 @@ export class LeaderAppender {
   get isServing(): boolean {
     return this.#isServing;
   }
-  /** The group's time. Within a term it follows this leader's monotonic clock, and only `advanceTimeTo` can make it jump. */
+  /**
+   * The group's time. Within a term it follows this leader's monotonic clock, and only `advanceTimeTo` can make it
+   * jump.
+   */
   get timeMs(): number {
     return Math.min(this.#nowMs() + this.#jumpedMs, TIME_MS_MAX);
   }
@@ -124,7 +128,8 @@ export class LeaderAppender {
   }
 
   /**
-   * Opens a session with the next step. Ignored while this leader does not serve or is full, because the owner repeats its request.
+   * Opens a session with the next step. Ignored while this leader does not serve or is full, because the owner repeats
+   * its request.
    *
    * @param oldest - finds the session that must end first if there are too many
    */
@@ -181,7 +186,8 @@ export class LeaderAppender {
   /**
    * Accepts the batches that fit.
    *
-   * @returns the number that the session must resume from, if not all were accepted. 0 if the session is unknown here or has ended
+   * @returns the number that the session must resume from, if not all were accepted. 0 if the session is unknown here
+   * or has ended
    * @throws DecodeError if the session belongs to another peer
    */
   takeBatches(session: SessionIndex, owner: PeerId, batches: readonly NumberedBatch[]): number | undefined {

@@ -17,7 +17,11 @@ function groupsOf(voterSets: readonly (readonly PeerId[])[]): Group[] {
   return voterSets.map((voters, at) => ({ id: UniqueId.from(`group ${at}`), voters, leader: voters[0] as PeerId }));
 }
 
-/** Lets the nodes take turns until none has a move. Each sees only its own groups. @returns the number of moves */
+/**
+ * Lets the nodes take turns until none has a move. Each sees only its own groups.
+ *
+ * @returns the number of moves
+ */
 function settle(groups: readonly Group[], order: readonly PeerId[] = PEERS): number {
   let count = 0;
   for (let before = -1; count > before; ) {

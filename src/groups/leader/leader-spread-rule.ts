@@ -18,11 +18,13 @@ export interface Move<G extends Placement> {
 }
 
 /**
- * Lists the leadership transfers that would even out the load between `self` and another voter, best first. The list is outdated after any one of them.
+ * Lists the leadership transfers that would even out the load between `self` and another voter, best first. The list is
+ * outdated after any one of them.
  *
- * A transfer needs a surplus of at least two over its target, among the groups in which both vote. That rule could cycle, because each pair of nodes counts
- * different groups. So a transfer must also make progress among the groups that have the same voters as the moved one: it either makes them more even, or
- * leaves them equally even and moves up a ranking that all nodes share. Both can happen only a finite number of times.
+ * A transfer needs a surplus of at least two over its target, among the groups in which both vote. That rule could
+ * cycle, because each pair of nodes counts different groups. So a transfer must also make progress among the groups
+ * that have the same voters as the moved one: it either makes them more even, or leaves them equally even and moves up
+ * a ranking that all nodes share. Both can happen only a finite number of times.
  */
 export function movesOf<G extends Placement>(self: PeerId, groups: readonly G[]): Move<G>[] {
   const surplusOver = new Map<PeerId, number>();

@@ -6,7 +6,11 @@ import { LeaderSpreader } from "./leader-spreader.ts";
 
 const [SELF, OTHER] = ["self", "other"].map((name) => UniqueId.from(name)) as [PeerId, PeerId];
 
-/** A node that leads two groups with the same two voters. @param succeeds - whether transfers take effect */
+/**
+ * A node that leads two groups with the same two voters.
+ *
+ * @param succeeds - whether transfers take effect
+ */
 function setUp(succeeds: boolean) {
   const world = new VirtualWorld({ seed: 1 });
   const env = world.env("node");

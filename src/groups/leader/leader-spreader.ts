@@ -4,7 +4,10 @@ import { movesOf, type Placement } from "./leader-spread-rule.ts";
 
 /** The delay between a change and the next check, and between checks while a transfer has to wait. */
 const CHECK_MS = 2_000;
-/** The minimum time between two transfers. A random share of it is added, so that nodes do not pick the same target in lockstep. */
+/**
+ * The minimum time between two transfers. A random share of it is added, so that nodes do not pick the same target in
+ * lockstep.
+ */
 const PACE_MS = 100;
 /** After a failed transfer, its target is skipped for this long. The time doubles with each further failure. */
 const BACKOFF_MS = 10_000;
@@ -14,7 +17,11 @@ const BACKOFF_MS_MAX = 600_000;
 export interface Spreadable {
   /** Undefined while the group has no leader. */
   placement(): Placement | undefined;
-  /** Starts a transfer. @returns false if the target is not ready yet */
+  /**
+   * Starts a transfer.
+   *
+   * @returns false if the target is not ready yet
+   */
   moveTo(to: PeerId, surplus: number): boolean;
   /** The current leader. Undefined during a transfer or an election. */
   readonly settledLeader: PeerId | undefined;
@@ -27,8 +34,8 @@ interface Transfer {
 }
 
 /**
- * Spreads the leaders of a node's groups over their voters, one transfer at a time. It has a single timer, which runs only after a change or while a
- * transfer is due.
+ * Spreads the leaders of a node's groups over their voters, one transfer at a time. It has a single timer, which runs
+ * only after a change or while a transfer is due.
  */
 export class LeaderSpreader {
   readonly #env: Env;
@@ -100,7 +107,11 @@ export class LeaderSpreader {
     if (moves.length > 0) this.#scheduleCheck(CHECK_MS);
   }
 
-  /** Records the outcome of a transfer. @returns false while it is still in flight */
+  /**
+   * Records the outcome of a transfer.
+   *
+   * @returns false while it is still in flight
+   */
   #tryFinishTransfer({ member, to, startMs }: Transfer): boolean {
     const leader = member.settledLeader;
     if (leader === undefined && this.#nowMs - startMs < BACKOFF_MS) return false;

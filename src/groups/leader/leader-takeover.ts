@@ -8,7 +8,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 const GRACE_TICKS = 3_000 / TICK_MS;
 /** Voters stagger their offers by this much, so that two of them do not take leadership from each other. */
 const APART_TICKS = 2_000 / TICK_MS;
-/** If a voter still has no leader after a leadership transfer, the links are not the cause, so each offer waits this many times longer than the last. */
+/**
+ * If a voter still has no leader after a leadership transfer, the links are not the cause, so each offer waits this
+ * many times longer than the last.
+ */
 const GRACE_FACTOR = 4;
 
 export interface LeaderTakeoverOptions {
@@ -18,8 +21,8 @@ export interface LeaderTakeoverOptions {
 
 /**
  * Decides when a voter should take over leadership because another voter cannot reach the leader.
- * The link between two hosts can be down while both reach a third. If one of the two is the leader, the other receives no entries and its calls fail. A voter
- * that reaches all others then offers to lead.
+ * The link between two hosts can be down while both reach a third. If one of the two is the leader, the other receives
+ * no entries and its calls fail. A voter that reaches all others then offers to lead.
  */
 export class LeaderTakeover {
   readonly #options: LeaderTakeoverOptions;
@@ -31,7 +34,12 @@ export class LeaderTakeover {
     this.#options = options;
   }
 
-  /** Counts ticks of a voter that could lead. @param leader - its leader @returns true if that leader should transfer leadership to this member */
+  /**
+   * Counts ticks of a voter that could lead.
+   *
+   * @param leader - its leader
+   * @returns true if that leader should transfer leadership to this member
+   */
   wantsToLead(count: number, leader: PeerId | undefined, voters: readonly MemberId[]): boolean {
     const isServed = leader !== undefined && this.#options.connectionOf(leader)?.status.isServing === true;
     const others = voters.filter((voter) => voter !== this.#options.self);

@@ -14,8 +14,8 @@ export const CAUGHT_UP_ENTRIES = 1_000;
 const REPORTED_TICKS_MAX = 2_500 / TICK_MS;
 
 /**
- * Each outage that costs a peer its vote doubles the time that it must wait for the next one. With at most this many doublings, a peer regains its vote
- * within ten seconds, but a process that keeps crashing sooner than that never does.
+ * Each outage that costs a peer its vote doubles the time that it must wait for the next one. With at most this many
+ * doublings, a peer regains its vote within ten seconds, but a process that keeps crashing sooner than that never does.
  */
 const OUTAGE_DOUBLINGS_MAX = 2;
 
@@ -27,8 +27,8 @@ interface MemberReport {
 }
 
 /**
- * Tracks which learners have caught up in this term, and which of them can be promoted. A learner must first stay connected and caught up for a
- * *waiting time*, so that a process that is about to crash or exit does not get a vote.
+ * Tracks which learners have caught up in this term, and which of them can be promoted. A learner must first stay
+ * connected and caught up for a *waiting time*, so that a process that is about to crash or exit does not get a vote.
  */
 export class LearnerTracker {
   readonly #promoteAfterTicks: number;
@@ -37,14 +37,20 @@ export class LearnerTracker {
   readonly #reports = new Map<PeerId, MemberReport>();
   readonly #removals: Map<PeerId, number>;
   /**
-   * Learners that had already caught up when a voter left gracefully. They skip the waiting time, because the two voters that remain of three cannot
-   * survive a failure.
+   * Learners that had already caught up when a voter left gracefully. They skip the waiting time, because the two
+   * voters that remain of three cannot survive a failure.
    */
   #successors = new Set<MemberId>();
-  /** Learners that did not answer a `LivenessCheck`. They never skip the waiting time, because each new attempt would delay the learners that do answer. */
+  /**
+   * Learners that did not answer a `LivenessCheck`. They never skip the waiting time, because each new attempt would
+   * delay the learners that do answer.
+   */
   readonly #silent = new Set<MemberId>();
 
-  /** @param removals - how many times each peer's waiting time is doubled. The map is kept across this node's terms as leader */
+  /**
+   * @param removals - how many times each peer's waiting time is doubled. The map is kept across this node's terms as
+   * leader
+   */
   constructor(promoteAfterTicks: number, removals: Map<PeerId, number>) {
     this.#promoteAfterTicks = promoteAfterTicks;
     this.#removals = removals;
@@ -55,7 +61,11 @@ export class LearnerTracker {
     return [...this.#reachableTicks.keys()];
   }
 
-  /** Counts ticks. @returns the learners that have caught up, most useful first */
+  /**
+   * Counts ticks.
+   *
+   * @returns the learners that have caught up, most useful first
+   */
   tick(count: number, view: GroupView): readonly MemberId[] {
     this.#trackReports(count, view);
     const learners = this.#caughtUpLearners(view);
@@ -74,8 +84,9 @@ export class LearnerTracker {
   }
 
   /**
-   * The learners that can be promoted now. A restored group serves nothing until it has enough voters (`votersNeeded`), so its learners skip the waiting
-   * time. But while another incarnation is serving, it promotes no learner, because both would then serve.
+   * The learners that can be promoted now. A restored group serves nothing until it has enough voters (`votersNeeded`),
+   * so its learners skip the waiting time. But while another incarnation is serving, it promotes no learner, because
+   * both would then serve.
    */
   promotable({ votersNeeded, others, incarnation }: GroupView, learners: readonly MemberId[]): readonly MemberId[] {
     if (votersNeeded === undefined) return learners.filter((member) => this.isReady(member));
@@ -103,7 +114,8 @@ export class LearnerTracker {
 
   doubleWaitingTime(peer: PeerId, isSwapUndone: boolean): void {
     const doublings = (this.#removals.get(peer) ?? 0) + 1;
-    // If a swap of votes had to be undone, the member does not work as a voter. Its waiting time then grows without the limit for outages.
+    // If a swap of votes had to be undone, the member does not work as a voter. Its waiting time then grows without the
+    // limit for outages.
     this.#removals.set(peer, isSwapUndone ? doublings : Math.min(doublings, OUTAGE_DOUBLINGS_MAX));
     if (this.#removals.size > LIMITS.memberConnectionsMax)
       this.#removals.delete(this.#removals.keys().next().value as PeerId);
@@ -122,16 +134,18 @@ export class LearnerTracker {
   /**
    * The learners that have caught up, most useful first and unresponsive ones last.
    *
-   * A peer that came back with a new store is included even if its previous store is still a voter. That store counts as dead and is removed before the
-   * promotion, so no peer ever has two votes.
+   * A peer that came back with a new store is included even if its previous store is still a voter. That store counts
+   * as dead and is removed before the promotion, so no peer ever has two votes.
    */
   #caughtUpLearners(view: GroupView): MemberId[] {
     const { commit, voters, votersNeeded, history } = view;
     const staying = voters.filter((voter) => !history.isClosing(voter));
     const isShort = shortfallOf(view, staying) > 0;
-    // While the first pods of a StatefulSet lack votes, its later pods come last, because a scale-down removes them first.
+    // While the first pods of a StatefulSet lack votes, its later pods come last, because a scale-down removes them
+    // first.
     const isLast = (member: MemberId): boolean => isShort && isLaterPod(view, member);
-    // A restored group has its whole state in the first entry, so a learner without that entry has not caught up, however short the log is.
+    // A restored group has its whole state in the first entry, so a learner without that entry has not caught up,
+    // however short the log is.
     return candidatesOf(view)
       .filter(({ status }) => status.role === "non-voter")
       .filter(({ status }) => votersNeeded === undefined || status.index > 0)
@@ -145,8 +159,9 @@ export class LearnerTracker {
   }
 
   /**
-   * Compares the learner's index with the commit index at the time of its report. Under load, the group commits more than `CAUGHT_UP_ENTRIES` between
-   * two reports, so no learner would ever come close enough to the current commit index.
+   * Compares the learner's index with the commit index at the time of its report. Under load, the group commits more
+   * than `CAUGHT_UP_ENTRIES` between two reports, so no learner would ever come close enough to the current commit
+   * index.
    */
   #isCaughtUp(peer: PeerId, commit: Index): boolean {
     const report = this.#reports.get(peer);

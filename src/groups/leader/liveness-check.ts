@@ -6,7 +6,10 @@ import type { MembershipChange } from "./voter-change-rule.ts";
 /** A live member answers within this time. */
 const ANSWER_TICKS = 1_000 / TICK_MS;
 
-/** Moving the votes of a fleet takes up to eight changes. They share one poll for that many times as long as it took, so that slow hosts finish in time. */
+/**
+ * Moving the votes of a fleet takes up to eight changes. They share one poll for that many times as long as it took, so
+ * that slow hosts finish in time.
+ */
 const SHARED = { factor: 8, atMostMs: 3_000 } as const;
 
 /** `asked`: some answers are still missing. */
@@ -24,9 +27,10 @@ interface Call {
 }
 
 /**
- * Checks, before the voters change, that enough of the new set are alive. Earlier answers prove nothing, because a connection to a host that lost power looks
- * open for seconds. If a dead member became a voter, the group might never commit again, not even its removal.
- * The probe is a strong read, which only a leader confirms. Version 0.1.0 members answer it too.
+ * Checks, before the voters change, that enough of the new set are alive. Earlier answers prove nothing, because a
+ * connection to a host that lost power looks open for seconds. If a dead member became a voter, the group might never
+ * commit again, not even its removal. The probe is a strong read, which only a leader confirms. Version 0.1.0 members
+ * answer it too.
  */
 export class LivenessCheck {
   readonly #self: MemberId;
@@ -95,8 +99,8 @@ export class LivenessCheck {
 }
 
 /**
- * The number of voters that must answer. A fourth voter needs all four: only one of four may be dead, so a dead one has to go first. A swap needs all
- * as well, because nothing is lost if it waits.
+ * The number of voters that must answer. A fourth voter needs all four: only one of four may be dead, so a dead one has
+ * to go first. A swap needs all as well, because nothing is lost if it waits.
  */
 function neededOf({ type, member, voters, isUrgent, displaced }: MembershipChange): number {
   if (displaced !== undefined && (type === "add" || member === displaced)) return voters.length;

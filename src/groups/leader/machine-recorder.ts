@@ -5,8 +5,8 @@ import { encodeMachineRecord, type LoggedMachine, lastMachineIn } from "../log/m
 import type { Replica } from "../replica/replica.ts";
 
 /**
- * Records a new leader's state machine and codec in a log that has none or previous ones. It waits until the replica has applied the log's commands, so
- * that a build which cannot apply them does not lock out the one that can.
+ * Records a new leader's state machine and codec in a log that has none or previous ones. It waits until the replica
+ * has applied the log's commands, so that a build which cannot apply them does not lock out the one that can.
  */
 export class MachineRecorder {
   readonly #replica: Replica;
@@ -25,7 +25,10 @@ export class MachineRecorder {
     return this.#record !== undefined && replica.failure === undefined && replica.index >= this.#lastCommands;
   }
 
-  /** Commands wait for the record. A halted leader never appends it, which only matters if the commands have a new codec. */
+  /**
+   * Commands wait for the record. A halted leader never appends it, which only matters if the commands have a new
+   * codec.
+   */
   get blocksCommands(): boolean {
     const record = this.#record;
     return record !== undefined && (this.#replica.failure === undefined || record.codec !== record.codecBefore);

@@ -16,7 +16,10 @@ interface Reported {
   readonly closingSinceMs: number | undefined;
 }
 
-/** Remembers what members last reported, because a leader needs that after their processes are gone, and may have been a follower until then. */
+/**
+ * Remembers what members last reported, because a leader needs that after their processes are gone, and may have been a
+ * follower until then.
+ */
 export class MemberHistory {
   readonly #nowMs: () => number;
   readonly #voters: () => readonly MemberId[];

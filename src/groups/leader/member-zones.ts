@@ -11,7 +11,10 @@ interface Membership {
   readonly duties: { readonly history: Pick<MemberHistory, "isVolatile" | "zonesOf">; readonly floor: number };
 }
 
-/** The zones of this member and of the possible voters. A voter that is down counts with the zone that it last reported, if this member has seen it. */
+/**
+ * The zones of this member and of the possible voters. A voter that is down counts with the zone that it last reported,
+ * if this member has seen it.
+ */
 export function zonesOf(
   { connections, roles, zone }: Pick<MemberContext, "connections" | "roles" | "zone">,
   { self, incarnation, voters, duties: { history, floor } }: Membership,

@@ -1,10 +1,16 @@
 import type { MemberId } from "../../raft/index.ts";
 import { FLOOR_MIN } from "./voter-change-rule.ts";
 
-/** A StatefulSet's *first pods* have an ordinal below the floor, so they are the ones that it starts at its minimum. The others are *later pods*. */
+/**
+ * A StatefulSet's *first pods* have an ordinal below the floor, so they are the ones that it starts at its minimum. The
+ * others are *later pods*.
+ */
 export interface OrdinalView {
   readonly floor: number;
-  /** Undefined for a member without one, and for all members while one that may vote runs 0.5.0 or earlier, because it would lead by other rules. */
+  /**
+   * Undefined for a member without one, and for all members while one that may vote runs 0.5.0 or earlier, because it
+   * would lead by other rules.
+   */
   ordinalOf(member: MemberId): number | undefined;
 }
 
@@ -22,8 +28,9 @@ export function shortfallOf(view: OrdinalView, members: readonly MemberId[]): nu
 }
 
 /**
- * The closing first pods that keep their votes, so that the fleet can return from zero. Later pods cannot stand in for them, because they may be about to
- * close too, and would not return. With a floor below three, all hand over, because every restart would be an outage otherwise.
+ * The closing first pods that keep their votes, so that the fleet can return from zero. Later pods cannot stand in for
+ * them, because they may be about to close too, and would not return. With a floor below three, all hand over, because
+ * every restart would be an outage otherwise.
  *
  * @param closing - the first pods on disk that vote, and are closing or have closed
  * @param staying - the members on disk that may vote, and stay

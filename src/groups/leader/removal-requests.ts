@@ -6,8 +6,8 @@ const REQUEST_TICKS = 2_000 / TICK_MS;
 
 /**
  * Voters that an operator asked to remove.
- * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also dropped when the voter answers, and when the
- * leader's term ends.
+ * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also
+ * dropped when the voter answers, and when the leader's term ends.
  */
 export class RemovalRequests {
   readonly #ticksLeft = new Map<MemberId, number>();
@@ -25,7 +25,11 @@ export class RemovalRequests {
     this.#ticksLeft.delete(voter);
   }
 
-  /** Counts ticks. @returns the voters whose requests are in force */
+  /**
+   * Counts ticks.
+   *
+   * @returns the voters whose requests are in force
+   */
   tick(count: number): readonly MemberId[] {
     for (const [voter, ticks] of [...this.#ticksLeft]) {
       if (ticks > count) this.#ticksLeft.set(voter, ticks - count);

@@ -13,10 +13,11 @@ interface Waiting {
 }
 
 /**
- * Batches that the leader has accepted but not appended yet. Each session's batches have consecutive numbers.
- * The queue is fair: sessions are served round-robin, so that a flood from one member does not delay another's few commands. The upper half of the queue is
- * reserved for sessions that use little of it. Even a full queue accepts one batch from a session that has none queued, so that a member can renew its leases
- * while others flood the leader. Count and bytes are bounded.
+ * Batches that the leader has accepted but not appended yet. Each session's batches have consecutive numbers. The queue
+ * is fair: sessions are served round-robin, so that a flood from one member does not delay another's few commands. The
+ * upper half of the queue is reserved for sessions that use little of it. Even a full queue accepts one batch from a
+ * session that has none queued, so that a member can renew its leases while others flood the leader. Count and bytes
+ * are bounded.
  */
 export class RequestQueue {
   /** Sessions in round-robin order. */
@@ -40,7 +41,11 @@ export class RequestQueue {
     return this.#waiting.get(session)?.batches.at(-1)?.number;
   }
 
-  /** Adds a batch. @returns false if the queue is full */
+  /**
+   * Adds a batch.
+   *
+   * @returns false if the queue is full
+   */
   push(session: SessionIndex, batch: NumberedBatch): boolean {
     let waiting = this.#waiting.get(session);
     const bytes = bytesOf(batch);

@@ -12,10 +12,11 @@ export interface RestoreGateOptions {
 }
 
 /**
- * Keeps a restored group from serving until it has `expect` voters. It starts with one, and a write that only this voter acknowledged would be lost if the
- * others restored their own backups after its crash.
+ * Keeps a restored group from serving until it has `expect` voters. It starts with one, and a write that only this
+ * voter acknowledged would be lost if the others restored their own backups after its crash.
  *
- * The answer comes from the log, so it survives restarts and leader changes. A group that has ever had `expect` voters or a command is never held again.
+ * The answer comes from the log, so it survives restarts and leader changes. A group that has ever had `expect` voters
+ * or a command is never held again.
  *
  * A held leader agrees on no version, because that would lock out older members that the group still needs as voters.
  */
@@ -32,8 +33,8 @@ export class RestoreGate {
   }
 
   /**
-   * False until the entry that ends the wait is committed. No snapshot may be taken before, because a compacted log counts as having passed. That includes
-   * observers, because members fetch snapshots from them.
+   * False until the entry that ends the wait is committed. No snapshot may be taken before, because a compacted log
+   * counts as having passed. That includes observers, because members fetch snapshots from them.
    */
   get isPassed(): boolean {
     return !this.#isWaitingForVoters() && this.#isPassed;

@@ -11,10 +11,12 @@ export interface SessionView {
 /**
  * Finds the sessions that the leader should end. A log entry then ends them, so that all replicas agree.
  *
- * 1. A session ends when its owner has been disconnected for `ttlTicks`. Only ticks of a leader with a quorum count, starting at its election.
+ * 1. A session ends when its owner has been disconnected for `ttlTicks`. Only ticks of a leader with a quorum count,
+ *    starting at its election.
  * 2. A peer has one session. If it opens another, the process that had the previous one is gone, so that session ends.
  * 3. If there are too many sessions, the one whose owner has been disconnected longest ends.
- * Ending a session is always safe: its owner learns which of its commands were applied, and resends the rest in a new session.
+ * Ending a session is always safe: its owner learns which of its commands were applied, and resends the rest in a new
+ * session.
  */
 export class SessionExpiry {
   readonly #ttlTicks: number;
@@ -28,7 +30,11 @@ export class SessionExpiry {
     this.#untilCheck = timing.checkTicks;
   }
 
-  /** Counts ticks. @returns sessions that should end now */
+  /**
+   * Counts ticks.
+   *
+   * @returns sessions that should end now
+   */
   tick(count: number, view: SessionView): SessionIndex[] {
     this.#untilCheck -= count;
     if (this.#untilCheck > 0) return [];
@@ -47,7 +53,11 @@ export class SessionExpiry {
     return ended;
   }
 
-  /** Finds the session whose owner has been away longest. Undefined while all owners are connected. @param isEnding - skips sessions */
+  /**
+   * Finds the session whose owner has been away longest. Undefined while all owners are connected.
+   *
+   * @param isEnding - skips sessions
+   */
   oldest(view: SessionView, isEnding: (session: SessionIndex) => boolean): SessionIndex | undefined {
     let found: SessionIndex | undefined;
     let most = -1;

@@ -30,7 +30,10 @@ export class Vacancies {
   #barred: ReadonlySet<PeerId> = new Set();
   #isGrowing = false;
   #isComplete = false;
-  /** Members that got the vote of a closing voter, for as long as a different one is missing. Their promotion has not made the group whole. */
+  /**
+   * Members that got the vote of a closing voter, for as long as a different one is missing. Their promotion has not
+   * made the group whole.
+   */
   readonly #standIns = new Set<MemberId>();
 
   constructor(heartbeatTicks: number, health: VoterHealth, learners: LearnerTracker) {
@@ -45,8 +48,8 @@ export class Vacancies {
   }
 
   /**
-   * True if this member could be promoted, or if the number of voters is about to grow. Undefined until the member has reported its state machine, because a
-   * wrong "no" would let a deploy continue too soon.
+   * True if this member could be promoted, or if the number of voters is about to grow. Undefined until the member has
+   * reported its state machine, because a wrong "no" would let a deploy continue too soon.
    */
   isVacantFor(peer: PeerId): boolean | undefined {
     if (this.#barred.has(peer)) return false;
@@ -60,8 +63,9 @@ export class Vacancies {
   }
 
   /**
-   * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
-   * that needs yet another learner does not count, because one node's startup must not depend on another's.
+   * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this
+   * learner would allow more voters. A slot that needs yet another learner does not count, because one node's startup
+   * must not depend on another's.
    */
   update(view: GroupView, { disks, learners, leaving, isAnyUnfit, kept }: Findings): void {
     const { self, voters, maxVoters, floor, roles } = view;
@@ -69,8 +73,8 @@ export class Vacancies {
     const promotable = learners.filter((member) => this.#learners.isReady(member));
     const hasRoomFor = (added: readonly MemberId[]): boolean =>
       voters.length < votersTarget(voters.length + addable(disks, [...new Set(added)]).length, maxVoters, floor);
-    // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
-    // later, hence one heartbeat less.
+    // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer
+    // once more. Raft counts the current ticks later, hence one heartbeat less.
     const unheardBy = (member: MemberId): MemberId[] => {
       const heardWithin = this.#learners.waitedTicks(member) - this.#heartbeatTicks;
       return view.progress.filter(({ silentTicks }) => silentTicks >= heardWithin).map((voter) => voter.member);

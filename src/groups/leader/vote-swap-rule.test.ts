@@ -3,7 +3,11 @@ import { describe, it } from "node:test";
 import type { MemberId } from "../../raft/index.ts";
 import { findSwap, type VoteClaim } from "./vote-swap-rule.ts";
 
-/** Each member is a digit, which is its rank. The first voter leads. @returns the newcomer and the displaced voter */
+/**
+ * Each member is a digit, which is its rank. The first voter leads.
+ *
+ * @returns the newcomer and the displaced voter
+ */
 function swapOf(
   voters: string,
   learners: string,

@@ -17,7 +17,10 @@ export interface VoteClaim {
 
 export interface SwapView extends DiskView, OrdinalView, ZoneView {
   readonly self: MemberId;
-  /** The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or later. */
+  /**
+   * The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or
+   * later.
+   */
   readonly claims: ReadonlyMap<MemberId, VoteClaim>;
 }
 
@@ -26,7 +29,10 @@ export interface Swap {
   /** Undefined if the group is better off without that vote. */
   readonly newcomer: MemberId | undefined;
   readonly displaced: MemberId;
-  /** If the leader is displaced: the voters that could lead instead, best first and those in its zone before all others. Only another leader can remove it. */
+  /**
+   * If the leader is displaced: the voters that could lead instead, best first and those in its zone before all others.
+   * Only another leader can remove it.
+   */
   readonly nextLeaders: readonly MemberId[];
 }
 
@@ -47,8 +53,9 @@ export function placementOf(view: OrdinalView & ZoneView, member: MemberId, vote
 }
 
 /**
- * Sorts members that may form the group first, and then the first pods, because a fleet starts those again after a full stop. Among equals, the zone with
- * the fewest other voters comes first, then the lowest ordinal, and then the member that joined first.
+ * Sorts members that may form the group first, and then the first pods, because a fleet starts those again after a full
+ * stop. Among equals, the zone with the fewest other voters comes first, then the lowest ordinal, and then the member
+ * that joined first.
  */
 export function byClaim(a: Claim, b: Claim): number {
   const ordinalOf = ({ ordinal }: Claim): number => ordinal ?? Number.MAX_VALUE;
@@ -59,9 +66,10 @@ export function byClaim(a: Claim, b: Claim): number {
 /**
  * Finds the learner with the best claim, and the voter with the worst claim whose vote it may take. A pure function.
  *
- * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth. That holds for zones too: both claims
- * count only the voters that stay, so a swap that zones decide leaves fewer pairs of voters that share one. All voters must be able to take part, because a
- * leader before 0.5.0 would keep both votes or remove the wrong one.
+ * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth.
+ * That holds for zones too: both claims count only the voters that stay, so a swap that zones decide leaves fewer pairs
+ * of voters that share one. All voters must be able to take part, because a leader before 0.5.0 would keep both votes
+ * or remove the wrong one.
  */
 export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | undefined {
   const { self, voters, floor, claims } = view;
@@ -84,7 +92,10 @@ export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | 
   return displaced && { newcomer: undefined, displaced, nextLeaders: displaced === self ? nextLeaders : [] };
 }
 
-/** Four voters in three zones stop with the zone that has two of them. Three survive the loss of any zone, and of as many members. */
+/**
+ * Four voters in three zones stop with the zone that has two of them. Three survive the loss of any zone, and of as
+ * many members.
+ */
 function isSurplus(view: SwapView, voter: MemberId): boolean {
   const { voters, floor, volatile } = view;
   const staying = voters.filter((one) => one !== voter);
@@ -96,8 +107,9 @@ function isSurplus(view: SwapView, voter: MemberId): boolean {
 }
 
 /**
- * Without ordinals: the closing voter that may form the group, if the group survives another failure without it. A member that may not would hold its vote if
- * the fleet stopped before it is back, and the first members would return without a quorum. With three voters, the other two are enough.
+ * Without ordinals: the closing voter that may form the group, if the group survives another failure without it. A
+ * member that may not would hold its vote if the fleet stopped before it is back, and the first members would return
+ * without a quorum. With three voters, the other two are enough.
  */
 export function irreplaceableVoter(
   group: Record<"voters" | "closing" | "learners", readonly MemberId[]> & { readonly maxVoters: number },

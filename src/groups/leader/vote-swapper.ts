@@ -3,9 +3,15 @@ import { TICK_MS } from "../driver/ticks.ts";
 import { findSwap, type Swap, type SwapView } from "./vote-swap-rule.ts";
 import { isHeardByMajority, type MembershipChange, type MembershipView } from "./voter-change-rule.ts";
 
-/** A learner takes a live voter's vote only after it has been caught up this long, so that a process that crashes on startup does not. */
+/**
+ * A learner takes a live voter's vote only after it has been caught up this long, so that a process that crashes on
+ * startup does not.
+ */
 export const SWAP_AFTER_TICKS = 2_000 / TICK_MS;
-/** A swap is undone if the new voters are not all healthy within this time. A failed leadership transfer is repeated after as long. */
+/**
+ * A swap is undone if the new voters are not all healthy within this time. A failed leadership transfer is repeated
+ * after as long.
+ */
 const TIMEOUT_TICKS = 5_000 / TICK_MS;
 /** A surplus vote is removed only after this time, because a fifth voter that is restarting usually returns sooner. */
 const SURPLUS_AFTER_TICKS = 30_000 / TICK_MS;
@@ -20,8 +26,9 @@ export interface SwapperView extends MembershipView, SwapView {
 }
 
 /**
- * Moves votes to the members with the best claim (`findSwap`), during one term of leadership. It adds the newcomer before it removes the displaced voter,
- * and takes each step only while all voters that remain are healthy, so the group never tolerates fewer failures than before.
+ * Moves votes to the members with the best claim (`findSwap`), during one term of leadership. It adds the newcomer
+ * before it removes the displaced voter, and takes each step only while all voters that remain are healthy, so the
+ * group never tolerates fewer failures than before.
  */
 export class VoteSwapper {
   #inFlight: { readonly added: MembershipChange; ticks: number } | undefined;
@@ -40,12 +47,20 @@ export class VoteSwapper {
     return this.#isExpected || this.isInFlight;
   }
 
-  /** The voters to which the leader should transfer leadership now, best first, because its own vote is the next to move. */
+  /**
+   * The voters to which the leader should transfer leadership now, best first, because its own vote is the next to
+   * move.
+   */
   get nextLeaders(): readonly MemberId[] {
     return this.#nextLeaders;
   }
 
-  /** Counts ticks. @param isOtherDue - a different change of the voters is due, which comes first @returns the step that is due */
+  /**
+   * Counts ticks.
+   *
+   * @param isOtherDue - a different change of the voters is due, which comes first
+   * @returns the step that is due
+   */
   tick(count: number, view: SwapperView, isOtherDue: boolean): MembershipChange | undefined {
     const { voters, healthy, learners, claimants } = view;
     this.#nextLeaders = [];

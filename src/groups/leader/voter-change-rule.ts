@@ -44,7 +44,9 @@ export interface Closes {
   readonly closing: ReadonlySet<MemberId>;
   /** The `closing` voters that started so long ago that all members which close together with them are known. */
   readonly due: ReadonlySet<MemberId>;
-  /** Learners that stay and have caught up, best first. Unlike `promotable`, they need not have been connected for long. */
+  /**
+   * Learners that stay and have caught up, best first. Unlike `promotable`, they need not have been connected for long.
+   */
   readonly successors: readonly MemberId[];
   /** Members that stay, may lead, and move votes as the leader, which versions before 0.4.0 do not. */
   readonly nextLeaders: ReadonlySet<MemberId>;
@@ -77,23 +79,30 @@ export interface MembershipChange {
  * Decides the next change to the voters, if any. A pure function.
  *
  * 1. A voter that asked to leave is removed. The leader transfers leadership first, so it is never removed here.
- * 2. A lost voter is removed at an operator's request, even without a replacement: five voters with two dead need all three others, but three voters need only
- *    two.
- * 3. A dead voter is removed if a learner can replace it, or if the group is above its floor. At the floor, failures never shrink a group.
- * 4. A voter that closes gives up its vote above the floor. At the floor, its successor is added first. If no member stays, nothing changes.
- *    The first pods of a StatefulSet keep their votes (`podsKeepingVotes`).
- * 5. A voter that does not satisfy `require.vote` is still alive, so its successor is added before it is removed. Without a successor it stays, because a wrong
- *    rule must not cost the quorum. If it satisfies the rule again after its successor was added, the excess voter is removed, preferably an unresponsive one.
- * 6. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number tolerates no more failures than the odd one
- *    below it, so learners wait until the next odd number can be reached. An odd number grows only while no voter is missing.
- * Each change needs a majority of the *new* voters to have answered just now, or it could not be committed. `LivenessCheck` checks them again before the change.
+ * 2. A lost voter is removed at an operator's request, even without a replacement: five voters with two dead need all
+ *    three others, but three voters need only two.
+ * 3. A dead voter is removed if a learner can replace it, or if the group is above its floor. At the floor, failures
+ *    never shrink a group.
+ * 4. A voter that closes gives up its vote above the floor. At the floor, its successor is added first. If no member
+ *    stays, nothing changes. The first pods of a StatefulSet keep their votes (`podsKeepingVotes`).
+ * 5. A voter that does not satisfy `require.vote` is still alive, so its successor is added before it is removed.
+ *    Without a successor it stays, because a wrong rule must not cost the quorum. If it satisfies the rule again after
+ *    its successor was added, the excess voter is removed, preferably an unresponsive one.
+ * 6. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number
+ *    tolerates no more failures than the odd one below it, so learners wait until the next odd number can be reached.
+ *    An odd number grows only while no voter is missing. Each change needs a majority of the *new* voters to have
+ *    answered just now, or it could not be committed. `LivenessCheck` checks them again before the change.
  */
 export function decideMembership(view: MembershipView): MembershipChange | undefined {
   const change = leaving(view) ?? writeOff(view) ?? (isWaitingForCloses(view) ? undefined : upkeep(view));
   return change !== undefined && isHeardByMajority(change.voters, view.heard) ? change : undefined;
 }
 
-/** The number of voters below which a group shrinks only on request. @param expect - the highest among the voters */
+/**
+ * The number of voters below which a group shrinks only on request.
+ *
+ * @param expect - the highest among the voters
+ */
 export function floorOf(expect: number, maxVoters: number): number {
   return Math.min(Math.max(FLOOR_MIN, expect), maxVoters);
 }
@@ -102,8 +111,8 @@ export function floorOf(expect: number, maxVoters: number): number {
 export type DiskView = Pick<MembershipView, "voters" | "floor" | "volatile" | "takesAnyVoter">;
 
 /**
- * The learners that may be added one after another, those with a disk first. In a group on disk, a member without one gets a vote only below the floor,
- * and only if most voters remain on disk.
+ * The learners that may be added one after another, those with a disk first. In a group on disk, a member without one
+ * gets a vote only below the floor, and only if most voters remain on disk.
  */
 export function addable(view: DiskView, learners: readonly MemberId[]): readonly MemberId[] {
   const { voters, floor, volatile } = view;
@@ -116,7 +125,10 @@ export function addable(view: DiskView, learners: readonly MemberId[]): readonly
   return taken;
 }
 
-/** True if the learner may get the vote of a voter that is dead. In a group on disk, a member without one never replaces a voter that has one. */
+/**
+ * True if the learner may get the vote of a voter that is dead. In a group on disk, a member without one never replaces
+ * a voter that has one.
+ */
 export function mayReplace(view: DiskView, voter: MemberId, learner: MemberId): boolean {
   if (!view.volatile.has(learner) || !requiresDisks(view)) return true;
   return view.volatile.has(voter) && view.voters.length <= view.floor;
@@ -142,18 +154,25 @@ function writeOff({ self, voters, writtenOff }: MembershipView): MembershipChang
   );
 }
 
-/** True until it is known which members close together, and while all of them do. Any majority of the same voters then brings the group back. */
+/**
+ * True until it is known which members close together, and while all of them do. Any majority of the same voters then
+ * brings the group back.
+ */
 function isWaitingForCloses(view: MembershipView): boolean {
   const { voters, heard, closes, keptPods = [] } = view;
   if (closes === undefined) return false;
-  // The first pods may be the only ones to return, so the others give up their votes until those are a majority. No change can save the quorum after that.
+  // The first pods may be the only ones to return, so the others give up their votes until those are a majority. No
+  // change can save the quorum after that.
   if (keptPods.length > 0) return closes.due.size === 0 || keptPods.length * 2 > voters.length;
   const isStaying = (voter: MemberId): boolean =>
     heard.has(voter) && !closes.closing.has(voter) && !view.leaving.has(voter);
   return closes.due.size === 0 || !(voters.some(isStaying) || addable(view, closes.successors).length > 0);
 }
 
-/** Below the floor, an addition comes first. Otherwise a group with two dead voters would remove both for the same learner. */
+/**
+ * Below the floor, an addition comes first. Otherwise a group with two dead voters would remove both for the same
+ * learner.
+ */
 function upkeep(view: MembershipView): MembershipChange | undefined {
   if (view.voters.length < view.floor) return resizing(view) ?? replacement(view);
   return replacement(view) ?? shrinking(view, view.dead) ?? handover(view) ?? resizing(view);
@@ -185,8 +204,9 @@ function shrinking(view: MembershipView, unwanted: ReadonlySet<MemberId>): Membe
 }
 
 /**
- * The next step in moving the votes of members that close. The leader cannot remove itself, so it needs a voter that will do that as the next leader. It
- * adds no other successor for itself, because an earlier version would keep both votes.
+ * The next step in moving the votes of members that close. The leader cannot remove itself, so it needs a voter that
+ * will do that as the next leader. It adds no other successor for itself, because an earlier version would keep both
+ * votes.
  */
 function handover(view: MembershipView): MembershipChange | undefined {
   const { self, voters, heard, closes } = view;
@@ -219,7 +239,8 @@ function resizing(view: MembershipView): MembershipChange | undefined {
   // A successor was added, and then the voter that it was to replace satisfied the rule again.
   const isTooMany =
     voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
-  // A voter that leaves or closes gets one voter more on purpose, and a restored group grows to `expect` whatever `maxVoters` is.
+  // A voter that leaves or closes gets one voter more on purpose, and a restored group grows to `expect` whatever
+  // `maxVoters` is.
   const isPlanned = view.leaving.has(self) || view.closes !== undefined || view.votersNeeded !== undefined;
   const isSurplus = isTooMany && !isPlanned && view.isSwapping !== true;
   return isSurplus ? removal(voters, others.find((voter) => !heard.has(voter)) ?? others.at(-1)) : growth(view);

@@ -27,8 +27,9 @@ interface Distance {
 }
 
 /**
- * Measures how far a leader is from the other voters, so that it can prefer a near successor. It has no timer: a voter is measured once for each term
- * and connection, and again before spreading moves the group. As in `LivenessCheck`, the probe is a strong read, which every version rejects immediately.
+ * Measures how far a leader is from the other voters, so that it can prefer a near successor. It has no timer: a voter
+ * is measured once for each term and connection, and again before spreading moves the group. As in `LivenessCheck`, the
+ * probe is a strong read, which every version rejects immediately.
  */
 export class VoterDistances {
   readonly #context: MemberContext;
@@ -69,7 +70,10 @@ export class VoterDistances {
     distance.probing = undefined;
   }
 
-  /** Ranks a successor: 0 for the near voters, and more for each step of distance. A voter that is unmeasured or stays behind comes last. */
+  /**
+   * Ranks a successor: 0 for the near voters, and more for each step of distance. A voter that is unmeasured or stays
+   * behind comes last.
+   */
   rankOf(member: MemberId): number {
     const connection = this.#context.connections.ofMember(member);
     const distance = connection && this.#distanceOf(connection);
@@ -86,8 +90,8 @@ export class VoterDistances {
   }
 
   /**
-   * Whether spreading may move the group to `target`. Otherwise it measures all voters again, and the caller asks later. The first result of a term does
-   * not count, because it may be old, or date from a busy start.
+   * Whether spreading may move the group to `target`. Otherwise it measures all voters again, and the caller asks
+   * later. The first result of a term does not count, because it may be old, or date from a busy start.
    */
   confirmNear(target: MemberConnection, voters: readonly MemberConnection[]): boolean {
     if (!this.#hasChoice) return true;

@@ -11,7 +11,10 @@ const HEARD_HEARTBEATS = 2;
 const BUSY_HEARTBEATS = 8;
 /** A voter is missing after this many unanswered heartbeats. */
 const MISSED_HEARTBEATS = 4;
-/** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
+/**
+ * A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as
+ * a new member.
+ */
 const GONE_TICKS = 1_000 / TICK_MS;
 
 export interface VoterHealthTiming {
@@ -21,8 +24,8 @@ export interface VoterHealthTiming {
 }
 
 /**
- * Classifies the voters of one term by how long they have been unresponsive: `heard` voters count towards a quorum in a change of the voters, `missing`
- * ones open a slot for a learner, and `dead` ones may lose their vote.
+ * Classifies the voters of one term by how long they have been unresponsive: `heard` voters count towards a quorum in a
+ * change of the voters, `missing` ones open a slot for a learner, and `dead` ones may lose their vote.
  */
 export class VoterHealth {
   readonly #timing: VoterHealthTiming;
@@ -44,8 +47,9 @@ export class VoterHealth {
   }
 
   /**
-   * The other voters that answered within the last few heartbeats. A closing voter has little time to pass on its vote, and cannot wait until no voter
-   * is busy. So during a close, an older answer also counts, provided that its voter is still connected.
+   * The other voters that answered within the last few heartbeats. A closing voter has little time to pass on its vote,
+   * and cannot wait until no voter is busy. So during a close, an older answer also counts, provided that its voter is
+   * still connected.
    */
   heard({ voters, progress, others, history }: GroupView): readonly MemberId[] {
     const isAnyClosing =
@@ -60,8 +64,9 @@ export class VoterHealth {
   }
 
   /**
-   * The voters that are unresponsive, disconnected, leaving or closing. A new leader does not know yet which voters answer, so it returns all of them
-   * until `MISSED_HEARTBEATS` have passed. It waits one heartbeat more, because Raft adds the current ticks to `silentTicks` only after this call.
+   * The voters that are unresponsive, disconnected, leaving or closing. A new leader does not know yet which voters
+   * answer, so it returns all of them until `MISSED_HEARTBEATS` have passed. It waits one heartbeat more, because Raft
+   * adds the current ticks to `silentTicks` only after this call.
    */
   missing({ self, voters, progress, others, history }: GroupView, leaving: ReadonlySet<MemberId>): readonly MemberId[] {
     const { heartbeatTicks } = this.#timing;
@@ -73,7 +78,9 @@ export class VoterHealth {
     return voters.filter((voter) => !there.includes(voter) || leaving.has(voter) || history.isClosing(voter));
   }
 
-  /** The voters that cannot come back with the same store, or that have been unresponsive for `removeDeadAfterTicks`. */
+  /**
+   * The voters that cannot come back with the same store, or that have been unresponsive for `removeDeadAfterTicks`.
+   */
   dead({ progress, others, roles }: GroupView): MemberId[] {
     return progress
       .filter(({ member, silentTicks }) => {
@@ -90,8 +97,9 @@ export class VoterHealth {
   }
 
   /**
-   * Answers an operator's request to remove a voter. A voter whose connection has only just broken must keep its vote, so the removal is `due` only if
-   * the voter is `dead`, or if it is unresponsive and discovery no longer lists its node.
+   * Answers an operator's request to remove a voter. A voter whose connection has only just broken must keep its vote,
+   * so the removal is `due` only if the voter is `dead`, or if it is unresponsive and discovery no longer lists its
+   * node.
    *
    * @returns the answer, and for `heard-lately` the time until the voter counts as dead
    */

@@ -19,8 +19,8 @@ export interface VoterManagerTiming extends VoterHealthTiming {
 }
 
 /**
- * Decides which members vote: promotes learners and replaces dead voters. Time is counted in ticks of a leader with a quorum, so that a leader that was
- * partitioned or suspended does not mistake others for dead.
+ * Decides which members vote: promotes learners and replaces dead voters. Time is counted in ticks of a leader with a
+ * quorum, so that a leader that was partitioned or suspended does not mistake others for dead.
  */
 export class VoterManager {
   readonly swapper = new VoteSwapper();
@@ -53,7 +53,11 @@ export class VoterManager {
     return this.#isMovingVotes;
   }
 
-  /** Counts ticks. @returns the change of the voters that is due */
+  /**
+   * Counts ticks.
+   *
+   * @returns the change of the voters that is due
+   */
   tick(count: number, view: GroupView): MembershipChange | undefined {
     this.#health.tick(count, view);
     this.#leaving = this.#leavingVoters(view);
@@ -70,7 +74,8 @@ export class VoterManager {
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
     const heard = this.#health.heard(view);
     const dead = new Set(this.#health.dead(view));
-    // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
+    // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered
+    // a moment ago.
     const living = [view.self, ...heard, ...learners].filter((member) => !dead.has(member));
     const membership: MembershipView = {
       ...disks,
@@ -87,7 +92,8 @@ export class VoterManager {
       heard: new Set(living),
       maxVoters: view.maxVoters,
       isSwapping: this.swapper.isInFlight,
-      // A leader that inherits an even number assumes that its predecessor started a succession, unless the group was formed with that many.
+      // A leader that inherits an even number assumes that its predecessor started a succession, unless the group was
+      // formed with that many.
       succession: view.roles && {
         unfit,
         votersBefore: this.#oddCount ?? (view.voters.length === view.expect ? view.expect : view.voters.length - 1),
@@ -101,8 +107,9 @@ export class VoterManager {
   }
 
   /**
-   * Handles an operator's request to remove this voter. It is removed if it counts as lost. Otherwise the request is dropped, because the operator's node may
-   * report to its caller that the voter stays. That node repeats the request if the caller is still waiting.
+   * Handles an operator's request to remove this voter. It is removed if it counts as lost. Otherwise the request is
+   * dropped, because the operator's node may report to its caller that the voter stays. That node repeats the request
+   * if the caller is still waiting.
    *
    * @returns undefined if the member is not a voter
    */
@@ -114,7 +121,10 @@ export class VoterManager {
     return removal;
   }
 
-  /** Only a voter that was replaced or written off waits longer for its next promotion, until it closes gracefully as a voter. */
+  /**
+   * Only a voter that was replaced or written off waits longer for its next promotion, until it closes gracefully as a
+   * voter.
+   */
   onRemoved({ member, newcomer, displaced }: MembershipChange, history: GroupView["history"]): void {
     const peer = peerOf(member);
     if (this.#leaving.has(member) || history.isClosing(member)) {
@@ -179,7 +189,9 @@ function stayingOnDisk(view: GroupView): readonly MemberId[] {
   return members.filter((member) => !history.isVolatile(member));
 }
 
-/** True if a change is due once all closes are, all learners have caught up, and all connected members have answered. */
+/**
+ * True if a change is due once all closes are, all learners have caught up, and all connected members have answered.
+ */
 function mayMoveVotes(view: GroupView, membership: MembershipView): boolean {
   const { closes, dead, voters, keptPods = [] } = membership;
   // A swap is half done, and three first pods are no majority of six voters.

@@ -9,10 +9,11 @@ const REPORT_EVERY_MS = 10_000;
 const STEP_MS = 100;
 
 /**
- * Tracks the members' wall clocks for a state machine with `clock: "wall"`. A report advances on the local monotonic clock until the next one replaces
- * it, or until its connection closes.
+ * Tracks the members' wall clocks for a state machine with `clock: "wall"`. A report advances on the local monotonic
+ * clock until the next one replaces it, or until its connection closes.
  *
- * For example, three voters show 09:00, 12:00 and next year. Two of them have reached 12:00, so that is the majority's time.
+ * For example, three voters show 09:00, 12:00 and next year. Two of them have reached 12:00, so that is the majority's
+ * time.
  */
 export class WallClocks {
   readonly #clock: Clock;
@@ -38,7 +39,10 @@ export class WallClocks {
     return times[Math.floor(voters.length / 2)] ?? 0;
   }
 
-  /** The members that are due a new report. One that has sent none has no use for it, and would wake up for it if it runs 0.8.0. */
+  /**
+   * The members that are due a new report. One that has sent none has no use for it, and would wake up for it if it
+   * runs 0.8.0.
+   */
   takeDue(): MemberConnection[] {
     const atMs = this.#clock.monotonicMs();
     const offsetMs = this.#clock.wallMs() - atMs;

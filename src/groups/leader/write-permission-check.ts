@@ -20,9 +20,9 @@ type Context = Pick<MemberContext, "roles" | "runtime" | "compatibility">;
 type Duties = Pick<LeaderDuties, "isServing" | "endSessionsOf">;
 
 /**
- * Checks the leader's `require` rule for each peer that opens a session or sends commands, before anything enters the log.
- * An earlier leader may have appended a command that this one rejects, so a rejection ends the author's session. The author then sees in its own log which
- * commands were applied before the session ended, and fails only the rest.
+ * Checks the leader's `require` rule for each peer that opens a session or sends commands, before anything enters the
+ * log. An earlier leader may have appended a command that this one rejects, so a rejection ends the author's session.
+ * The author then sees in its own log which commands were applied before the session ended, and fails only the rest.
  */
 export class WritePermissionCheck {
   readonly #context: Context;

@@ -108,7 +108,11 @@ function viewOf({ members, voters, maxVoters }: Group, leader: Member): GroupVie
   };
 }
 
-/** Applies each change and leadership transfer until none is due. @returns the voters at rest, and those before and after each swap */
+/**
+ * Applies each change and leadership transfer until none is due.
+ *
+ * @returns the voters at rest, and those before and after each swap
+ */
 function settle(group: Group, leader = group.voters.find(mayLead) as Member) {
   const swaps: { before: readonly Member[]; after: readonly Member[]; newcomer: Member; displaced: Member }[] = [];
   const byId = (id: MemberId): Member => group.members.find((one) => one.id === id) as Member;
@@ -118,7 +122,8 @@ function settle(group: Group, leader = group.voters.find(mayLead) as Member) {
     const change = manager.tick(SWAP_AFTER_TICKS, viewOf({ ...group, voters }, leader));
     const [nextLeader] = manager.swapper.nextLeaders;
     if (change === undefined && nextLeader === undefined) {
-      // A surplus vote is removed only after several steps. A leader that kept expecting a change would never hibernate.
+      // A surplus vote is removed only after several steps. A leader that kept expecting a change would never
+      // hibernate.
       if (manager.swapper.isExpected) continue;
       return { voters, swaps, steps: step };
     }

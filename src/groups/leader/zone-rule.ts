@@ -12,12 +12,18 @@ export interface ZoneView {
   zoneOf(member: MemberId): string | undefined;
 }
 
-/** The voters, and the learners that could get a vote. That leaves out a script without a disk, which would otherwise undo the spreading while it runs. */
+/**
+ * The voters, and the learners that could get a vote. That leaves out a script without a disk, which would otherwise
+ * undo the spreading while it runs.
+ */
 export function possibleVoters(view: DiskView, learners: readonly MemberId[]): readonly MemberId[] {
   return [...view.voters, ...learners.filter((learner) => addable(view, [learner]).length > 0)];
 }
 
-/** A member without a zone may be in any of them. If it runs 0.9.0, it would also move the votes back as soon as it leads. */
+/**
+ * A member without a zone may be in any of them. If it runs 0.9.0, it would also move the votes back as soon as it
+ * leads.
+ */
 export function zonesInEffect(zones: Zones): ZoneView["zoneOf"] {
   return [...zones.values()].includes(undefined) ? () => undefined : (member) => zones.get(member);
 }
@@ -28,7 +34,10 @@ export function neighborsOf(view: ZoneView, member: MemberId, voters: readonly M
   return zone === undefined ? 0 : voters.filter((voter) => voter !== member && view.zoneOf(voter) === zone).length;
 }
 
-/** A zone without which the voters are no quorum, although the possible voters are in enough zones. A voter without a zone counts in each. */
+/**
+ * A zone without which the voters are no quorum, although the possible voters are in enough zones. A voter without a
+ * zone counts in each.
+ */
 export function criticalZone(
   zones: Zones,
   voters: readonly MemberId[],

@@ -2,8 +2,9 @@ import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type ValueForm } from "../../wire/index.ts";
 
 /**
- * The encoded commands of one call, at least one. They share an entry, so either all or none are committed.
- * They occupy `start` to `end` of a larger buffer, each prefixed with its length (a varint). A typed array per batch would cost more than a small command.
+ * The encoded commands of one call, at least one. They share an entry, so either all or none are committed. They occupy
+ * `start` to `end` of a larger buffer, each prefixed with its length (a varint). A typed array per batch would cost
+ * more than a small command.
  */
 export interface CommandBatch {
   readonly count: number;
@@ -31,7 +32,10 @@ export function writeBatch(target: ByteWriter, { count, bytes, start, end }: Com
   target.varint(count).range(bytes, start, end);
 }
 
-/** Like `writeBatch` for each. Batches that lie next to each other with their counts, as the calls of one turn do, are copied in one piece. */
+/**
+ * Like `writeBatch` for each. Batches that lie next to each other with their counts, as the calls of one turn do, are
+ * copied in one piece.
+ */
 export function writeBatches(target: ByteWriter, batches: readonly CommandBatch[]): void {
   for (let at = 0; at < batches.length; ) {
     const { count, bytes, start, end: firstEnd } = batches[at++] as CommandBatch;
@@ -44,7 +48,11 @@ export function writeBatches(target: ByteWriter, batches: readonly CommandBatch[
   }
 }
 
-/** Reads a batch. It refers to the reader's buffer, so copy it to keep it for long. @throws DecodeError */
+/**
+ * Reads a batch. It refers to the reader's buffer, so copy it to keep it for long.
+ *
+ * @throws DecodeError
+ */
 export function readBatch(reader: ByteReader, commandsMax: number = LIMITS.batchCommandsMax): CommandBatch {
   const count = reader.count(Math.min(commandsMax, LIMITS.batchCommandsMax));
   if (count === 0) throw new DecodeError("batch has no commands");
@@ -53,7 +61,12 @@ export function readBatch(reader: ByteReader, commandsMax: number = LIMITS.batch
   return { count, bytes: reader.source, start, end: reader.position };
 }
 
-/** Decodes each command by calling `read` with its length. @param formMax - the highest value form allowed @throws whatever `read` throws */
+/**
+ * Decodes each command by calling `read` with its length.
+ *
+ * @param formMax - the highest value form allowed
+ * @throws whatever `read` throws
+ */
 export function readCommands<T>(
   { count, bytes, start }: CommandBatch,
   read: (from: ByteReader, bytes: number) => T,
@@ -73,8 +86,8 @@ let arena = new Uint8Array(ARENA_BYTES);
 let arenaUsed = 0;
 
 /**
- * Allocates bytes for a call in flight. The small calls of all groups share a buffer, because a dedicated one costs more than the commands in it.
- * Anything that outlives the call must copy these bytes, as the log does.
+ * Allocates bytes for a call in flight. The small calls of all groups share a buffer, because a dedicated one costs
+ * more than the commands in it. Anything that outlives the call must copy these bytes, as the log does.
  */
 function allocateBytes(length: number): { readonly bytes: Uint8Array; readonly start: number } {
   if (length > SHARED_BYTES_MAX) return { bytes: new Uint8Array(length), start: 0 };
@@ -87,7 +100,10 @@ function allocateBytes(length: number): { readonly bytes: Uint8Array; readonly s
   return { bytes: arena, start };
 }
 
-/** An idle writer. A getter in a command may send another command during encoding, and that call creates a separate writer. */
+/**
+ * An idle writer. A getter in a command may send another command during encoding, and that call creates a separate
+ * writer.
+ */
 let idle: ByteWriter | undefined;
 
 /**

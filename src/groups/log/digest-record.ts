@@ -1,4 +1,5 @@
-// Since 0.8.0, digests of the state may follow the index in a no-op of `encodeApplied`. Earlier releases do not read past the index.
+// Since 0.8.0, digests of the state may follow the index in a no-op of `encodeApplied`. Earlier releases do not read
+// past the index.
 import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { encodeApplied, NOOP_APPLIED } from "./failure-records.ts";
@@ -30,7 +31,10 @@ export function encodeDigestRecord({ index, position, isPlain, shapeVersion, fie
   return writer.finish();
 }
 
-/** The last record in these entries. One that cannot be read is skipped, as by earlier releases, because no state depends on it. */
+/**
+ * The last record in these entries. One that cannot be read is skipped, as by earlier releases, because no state
+ * depends on it.
+ */
 export function lastDigestRecordIn(entries: readonly Entry[]): DigestRecord | undefined {
   for (let at = entries.length - 1; at >= 0; at--) {
     const { kind, data } = entries[at] as Entry;

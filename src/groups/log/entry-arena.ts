@@ -7,13 +7,18 @@ const SMALL_BUFFER_BYTES = { min: 256, max: 16 * 1024 } as const;
 const SMALL_ENTRY_BYTES_MAX = SMALL_BUFFER_BYTES.max / 4;
 
 /**
- * Memory for the entries of one log. V8 marks the whole heap after every few megabytes of new buffers, but at most once for each buffer, so
- * entries share buffers that double in size. They are dropped in order, so only the oldest and the newest buffer have unused parts.
+ * Memory for the entries of one log. V8 marks the whole heap after every few megabytes of new buffers, but at most once
+ * for each buffer, so entries share buffers that double in size. They are dropped in order, so only the oldest and the
+ * newest buffer have unused parts.
  *
- * Logs must not share an arena, because each entry of a quiet group would keep a whole buffer of a busy group's old entries in memory.
+ * Logs must not share an arena, because each entry of a quiet group would keep a whole buffer of a busy group's old
+ * entries in memory.
  */
 export class EntryArena {
-  /** The data between the log's snapshots. A buffer is at most half as large, because one entry keeps all of it in memory. */
+  /**
+   * The data between the log's snapshots. A buffer is at most half as large, because one entry keeps all of it in
+   * memory.
+   */
   logBytes: number = LIMITS.snapshotEveryBytesMin;
   /** Weak, so that a group that has become quiet keeps nothing once its log is compacted. */
   #current: WeakRef<ArrayBuffer> | undefined;

@@ -8,9 +8,13 @@ import { EntryArena } from "./entry-arena.ts";
 import { memberId, peerOf, storeOf } from "./member-id.ts";
 import { readSupport, type Support, writeSupport } from "./version-agreement.ts";
 
-// The values of `Entry.kind` in a group. 0 is Raft's no-op. These numbers never change, because they are on disk and on the wire.
+// The values of `Entry.kind` in a group. 0 is Raft's no-op. These numbers never change, because they are on disk and on
+// the wire.
 export const ENTRY_GENESIS = 1;
-/** The first such entry opens the incarnation. The second confirms that all initial members have the first. Only then does the group acknowledge anything. */
+/**
+ * The first such entry opens the incarnation. The second confirms that all initial members have the first. Only then
+ * does the group acknowledge anything.
+ */
 export const ENTRY_OPEN = 2;
 export const ENTRY_SESSION = 3;
 export const ENTRY_COMMANDS = 4;
@@ -20,7 +24,10 @@ export const ENTRY_VERSION = 7;
 
 const FORMAT = 1;
 const SESSION_KEY_BYTES = 16;
-/** The latest time that a `Date` can hold. Later times are rejected, because the group's clock never goes back and must stay a safe integer. */
+/**
+ * The latest time that a `Date` can hold. Later times are rejected, because the group's clock never goes back and must
+ * stay a safe integer.
+ */
 export const TIME_MS_MAX = 8_640_000_000_000_000;
 
 /** Entry 1 of every log. It identifies the group's incarnation and its initial voters. */
@@ -32,8 +39,8 @@ export interface Genesis {
 }
 
 /**
- * The content of a commands entry: batches of one session with consecutive numbers. An entry costs as much as several small commands, in memory and
- * on the wire, so batches that arrive together share one.
+ * The content of a commands entry: batches of one session with consecutive numbers. An entry costs as much as several
+ * small commands, in memory and on the wire, so batches that arrive together share one.
  */
 export interface CommandRun {
   readonly session: number;
@@ -148,15 +155,18 @@ export function encodeRun(run: CommandRun, arena = new EntryArena()): Uint8Array
   return data;
 }
 
-/** How much of the group's time a graceful shutdown or a backup may lose. Within it, closing voters share one entry, and a busy group needs none. */
+/**
+ * How much of the group's time a graceful shutdown or a backup may lose. Within it, closing voters share one entry, and
+ * a busy group needs none.
+ */
 export const UNSTORED_TIME_MS_MAX = 1_000;
 
 /** No session has this number, because the log starts at index 1. */
 const NO_SESSION = 0;
 
 /**
- * The data of a commands entry that only advances the group's time. Every release takes the time from such an entry, and skips its one empty command,
- * because the session is unknown. Written since 0.4.0.
+ * The data of a commands entry that only advances the group's time. Every release takes the time from such an entry,
+ * and skips its one empty command, because the session is unknown. Written since 0.4.0.
  */
 export function encodeTime(timeMs: number): Uint8Array {
   const batches = [{ count: 1, bytes: Uint8Array.of(0), start: 0, end: 1 }];
@@ -168,7 +178,11 @@ export function holdsCommands(entry: Entry): boolean {
   return sessionOf(entry) !== NO_SESSION;
 }
 
-/** The batches refer to `bytes`. @throws DecodeError */
+/**
+ * The batches refer to `bytes`.
+ *
+ * @throws DecodeError
+ */
 export function decodeRun(bytes: Uint8Array): CommandRun {
   const reader = open(bytes);
   const session = reader.varint();

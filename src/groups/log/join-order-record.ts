@@ -15,7 +15,10 @@ export function encodeJoinOrder(peers: readonly PeerId[]): Uint8Array {
   return writer.finish();
 }
 
-/** Undefined for other entries, and for a malformed record, which no replica depends on. Later versions may append fields. */
+/**
+ * Undefined for other entries, and for a malformed record, which no replica depends on. Later versions may append
+ * fields.
+ */
 export function joinOrderIn({ kind, data }: Entry): readonly PeerId[] | undefined {
   if (kind !== ENTRY_NOOP || data[0] !== NOOP_JOIN_ORDER) return undefined;
   try {

@@ -19,7 +19,9 @@ export interface LoggedMachine extends MachineRecord {
   readonly codecBefore: string;
 }
 
-/** The form in which a name is recorded and compared. Logs store it, so the result for a given name must never change. */
+/**
+ * The form in which a name is recorded and compared. Logs store it, so the result for a given name must never change.
+ */
 export function recordedName(name: string): string {
   return abbreviate(Buffer.from(name).toString().replaceAll("\0", "\\0"), NAME_BYTES_MAX);
 }
@@ -37,7 +39,11 @@ export function isMachineRecord({ kind, data }: Entry): boolean {
   return kind === ENTRY_NOOP && data[0] === NOOP_MACHINE;
 }
 
-/** Later versions may append fields. @throws DecodeError */
+/**
+ * Later versions may append fields.
+ *
+ * @throws DecodeError
+ */
 export function decodeMachineRecord({ data }: Entry): LoggedMachine {
   const reader = new ByteReader(data.subarray(1));
   const text = (): string => reader.text(NAME_BYTES_MAX);
@@ -50,12 +56,18 @@ export function lastMachineIn(entries: readonly Entry[]): LoggedMachine | undefi
   return entry && decodeMachineRecord(entry);
 }
 
-/** A snapshot holds the record in place of the state machine's name, because versions up to 0.3.0 reject any new field but ignore that one. */
+/**
+ * A snapshot holds the record in place of the state machine's name, because versions up to 0.3.0 reject any new field
+ * but ignore that one.
+ */
 export function snapshotNameOf({ name, codec }: MachineRecord): string {
   return `\0${name}\0${codec}`;
 }
 
-/** The inverse of `snapshotNameOf`. Undefined for a plain name, which versions up to 0.3.0 write without ever checking it. */
+/**
+ * The inverse of `snapshotNameOf`. Undefined for a plain name, which versions up to 0.3.0 write without ever checking
+ * it.
+ */
 export function recordInSnapshotName(text: string): MachineRecord | undefined {
   const [before, name, codec] = text.split("\0");
   return before === "" && name !== undefined && codec !== undefined ? { name, codec } : undefined;

@@ -1,7 +1,10 @@
 import { badOption, type Receipt } from "../../env/index.ts";
 import type { SessionIndex } from "./session-table.ts";
 
-/** The content of a receipt, which identifies one batch of one session. The key distinguishes that session from one with the same index in another incarnation. */
+/**
+ * The content of a receipt, which identifies one batch of one session. The key distinguishes that session from one with
+ * the same index in another incarnation.
+ */
 export interface ReceiptParts {
   readonly key: string;
   readonly session: SessionIndex;

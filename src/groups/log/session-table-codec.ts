@@ -11,10 +11,16 @@ const RECORD_BYTES_MIN = 1 + KEY_BYTES + 32 + 1 + 4;
 const PIECE_BYTES = 32 * 1024;
 /** Records that are read in one step. */
 const RECORDS_AT_ONCE = 8;
-/** Maximum open sessions in a table. There may briefly be more than `LIMITS.sessionsMax`, until the leader has ended some. */
+/**
+ * Maximum open sessions in a table. There may briefly be more than `LIMITS.sessionsMax`, until the leader has ended
+ * some.
+ */
 const COUNT_MAX = 2 * LIMITS.sessionsMax;
 
-/** Encodes the table in pieces, for a snapshot. Equal tables produce equal pieces. The table must not change between two pieces. */
+/**
+ * Encodes the table in pieces, for a snapshot. Equal tables produce equal pieces. The table must not change between two
+ * pieces.
+ */
 export function* encodeSessions(table: SessionTable): Generator<Uint8Array, void, void> {
   const writer = new ByteWriter(PIECE_BYTES + 1024);
   writer.u8(FORMAT);

@@ -144,8 +144,8 @@ describe("the end of a session", () => {
 
 describe("a table of sessions in a snapshot", () => {
   /**
-   * `step` is the distance to the index of the session before. Of each five batches the one with remainder `rejected` is rejected; 5 stands for
-   * none.
+   * `step` is the distance to the index of the session before. Of each five batches the one with remainder `rejected`
+   * is rejected; 5 stands for none.
    */
   const sessions = fc.array(
     fc.record({

@@ -17,8 +17,8 @@ export interface SessionRecord {
   /** The number of the last batch that was applied. */
   last: number;
   /**
-   * The positions of the last batches. Batch `n` is at `(n - 1) % SESSION_RECENT_MAX`, with the position of its last command. The number is negative if one of
-   * its commands was rejected, and 0 if the state machine was halted.
+   * The positions of the last batches. Batch `n` is at `(n - 1) % SESSION_RECENT_MAX`, with the position of its last
+   * command. The number is negative if one of its commands was rejected, and 0 if the state machine was halted.
    */
   readonly recent: number[];
 }
@@ -37,12 +37,14 @@ export type BatchOutcome =
 const NO_SESSION = { session: 0, record: undefined };
 
 /**
- * The sessions of a group. They are part of the replicated state, and only applied entries change them.
- * Leaders keep at most `LIMITS.sessionsMax` sessions open. The table remembers the same number of recently ended ones, so that an owner that was disconnected
- * can learn which of its batches were applied. A record takes at most about 300 bytes.
+ * The sessions of a group. They are part of the replicated state, and only applied entries change them. Leaders keep at
+ * most `LIMITS.sessionsMax` sessions open. The table remembers the same number of recently ended ones, so that an owner
+ * that was disconnected can learn which of its batches were applied. A record takes at most about 300 bytes.
  */
 export class SessionTable {
-  /** Open sessions are ordered by when they opened, and ended ones by when they ended. The order is part of the state. */
+  /**
+   * Open sessions are ordered by when they opened, and ended ones by when they ended. The order is part of the state.
+   */
   readonly #open: Map<SessionIndex, SessionRecord>;
   readonly #ended: Map<SessionIndex, SessionRecord>;
   readonly #byKey = new Map<string, SessionIndex>();
@@ -90,7 +92,11 @@ export class SessionTable {
     return index;
   }
 
-  /** Ends a session, so that none of its batches is applied from now on. @returns the number of its last batch, or undefined if it was not open */
+  /**
+   * Ends a session, so that none of its batches is applied from now on.
+   *
+   * @returns the number of its last batch, or undefined if it was not open
+   */
   end(session: SessionIndex): number | undefined {
     const record = this.#open.get(session);
     if (record === undefined) return undefined;
@@ -102,7 +108,10 @@ export class SessionTable {
     return record.last;
   }
 
-  /** Drops all sessions. Unlike `end`, this leaves the outcome of their later batches unknown, so their owners do not send them again. */
+  /**
+   * Drops all sessions. Unlike `end`, this leaves the outcome of their later batches unknown, so their owners do not
+   * send them again.
+   */
   forgetAll(): void {
     this.#latest = NO_SESSION;
     this.#open.clear();
@@ -127,7 +136,8 @@ export class SessionTable {
   /**
    * Decides whether batch `number` of this session is applied now. If so, marks it as applied.
    *
-   * `duplicate`: it was applied before. `unknown`: the session was never opened, or has ended. `gap`: an earlier number is missing, which leaders prevent.
+   * `duplicate`: it was applied before. `unknown`: the session was never opened, or has ended. `gap`: an earlier number
+   * is missing, which leaders prevent.
    */
   admit(session: SessionIndex, number: number): "apply" | "duplicate" | "unknown" | "gap" {
     const record = this.#recordOf(session);
@@ -145,7 +155,10 @@ export class SessionTable {
     if (record !== undefined) record.recent[(number - 1) % SESSION_RECENT_MAX] = isRejected ? -position : position;
   }
 
-  /** Like `admit` and `recordPosition` for the next `count` batches of an open session. Each had one command, and none was rejected. */
+  /**
+   * Like `admit` and `recordPosition` for the next `count` batches of an open session. Each had one command, and none
+   * was rejected.
+   */
   recordRepeats(session: SessionIndex, count: number, lastPosition: number): void {
     const record = this.#recordOf(session) as SessionRecord;
     record.last += count;

@@ -1,8 +1,9 @@
 import type { IncarnationId } from "../../storage/index.ts";
 
 /**
- * Where an incarnation starts counting. Each value is 0 or the wall clock in microseconds at its creation, which is above every number that an earlier
- * incarnation can have issued, because no group applies a command or elects a leader every microsecond.
+ * Where an incarnation starts counting. Each value is 0 or the wall clock in microseconds at its creation, which is
+ * above every number that an earlier incarnation can have issued, because no group applies a command or elects a leader
+ * every microsecond.
  */
 export interface HistoryStart {
   /** The position before the first command. Above 0 after a restore or a recovery. */
@@ -13,11 +14,15 @@ export interface HistoryStart {
   readonly termBase: number;
 }
 
-/** A start stays below this, so that positions remain safe integers and exports remain valid, even if a clock is far ahead. */
+/**
+ * A start stays below this, so that positions remain safe integers and exports remain valid, even if a clock is far
+ * ahead.
+ */
 export const START_MAX = 4e15;
 
-// The start is part of the incarnation's id, because every version stores that id unchanged, in the first entry and in each snapshot. The id is 32 random
-// hex digits, the marker, two digits of flags, and 14 digits of the start. Since 0.3.0.
+// The start is part of the incarnation's id, because every version stores that id unchanged, in the first entry and in
+// each snapshot. The id is 32 random hex digits, the marker, two digits of flags, and 14 digits of the start. Since
+// 0.3.0.
 const MARKER = Buffer.from("mosaikhs").toString("hex");
 const RANDOM_DIGITS = 32;
 const FLAG = { position: 1, term: 2 } as const;

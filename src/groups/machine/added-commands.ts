@@ -6,7 +6,11 @@ type ReadCommand = MachineRuntime["readCommand"];
 
 const NONE: readonly string[] = [];
 
-/** Validates the option, and returns its names in sorted order. @throws `bad-option` */
+/**
+ * Validates the option, and returns its names in sorted order.
+ *
+ * @throws `bad-option`
+ */
 export function checkAddedCommands(names: readonly string[] = []): readonly string[] {
   if (!Array.isArray(names)) throw badOption("addedCommands", `must be an array of names, got ${kindOf(names)}`);
   // Members exchange a signature as one more name.
@@ -16,7 +20,10 @@ export function checkAddedCommands(names: readonly string[] = []): readonly stri
   return [...new Set(names)].sort();
 }
 
-/** The name by which `addedCommands` refers to a command. All members must find the same one, so this rule cannot change. */
+/**
+ * The name by which `addedCommands` refers to a command. All members must find the same one, so this rule cannot
+ * change.
+ */
 export function tagOf(command: unknown): string | undefined {
   if (typeof command === "string") return command;
   if (typeof command !== "object" || command === null || Symbol.iterator in command) return undefined;
@@ -30,7 +37,12 @@ export function tagOf(command: unknown): string | undefined {
   return given.length === 1 ? given[0] : undefined;
 }
 
-/** Rejects a command that has a listed name where `tagOf` does not look, because the group would send it to members that lack it. @throws `bad-option` */
+/**
+ * Rejects a command that has a listed name where `tagOf` does not look, because the group would send it to members that
+ * lack it.
+ *
+ * @throws `bad-option`
+ */
 export function checkTagged(added: readonly string[], command: unknown): void {
   if (added.length === 0 || typeof command !== "object" || command === null) return;
   if (ArrayBuffer.isView(command) || tagOf(command) !== undefined) return;
@@ -40,20 +52,24 @@ export function checkTagged(added: readonly string[], command: unknown): void {
   throw badOption("addedCommands", `lists \`${name}\`, but cannot recognize this command: ${fix}`);
 }
 
-/** The name of a class's command, if it is one of this build's `addedCommands`. The group need not agree on the others. */
+/**
+ * The name of a class's command, if it is one of this build's `addedCommands`. The group need not agree on the others.
+ */
 export function addedNameOf({ commandNames }: MachineRuntime, command: unknown): string | undefined {
   const name = tagOf(command);
   return name !== undefined && commandNames.includes(name) ? name : undefined;
 }
 
-/** The names of another build's commands that are not in a class's `addedCommands`. Empty for any other state machine. */
+/**
+ * The names of another build's commands that are not in a class's `addedCommands`. Empty for any other state machine.
+ */
 export function unlistedOf(runtime: MachineRuntime, names: Iterable<string> = NONE): readonly string[] {
   return runtime.namesOnlyAdded === true ? [...names].filter((name) => !runtime.commandNames.includes(name)) : NONE;
 }
 
 /**
- * Makes a class's decoder throw `UnknownCommand` for the commands that only other builds list, as the decoder of a `defineMachine` does. The class
- * itself would decode them, and might ignore them silently.
+ * Makes a class's decoder throw `UnknownCommand` for the commands that only other builds list, as the decoder of a
+ * `defineMachine` does. The class itself would decode them, and might ignore them silently.
  */
 export function rejectingUnlisted(read: ReadCommand, lacking: readonly string[]): ReadCommand {
   if (lacking.length === 0) return read;

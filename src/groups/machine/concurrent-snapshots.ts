@@ -4,10 +4,13 @@ import { badOption, checkBoolean } from "../../env/index.ts";
 /** The option with which commands continue during a snapshot. */
 export interface SnapshotOption {
   /**
-   * Lets commands continue while a snapshot is written. You can add or remove it without a new `version`. Test it with `checkMachine`. Default: false.
+   * Lets commands continue while a snapshot is written. You can add or remove it without a new `version`. Test it with
+   * `checkMachine`. Default: false.
    *
-   * - With a plain state, keep the records in `Map`s, and keep no reference to them outside the state. Do not use `Map.prototype.get.call`.
-   * - With a class or a custom `snapshot`, that function must capture the whole state before it returns, so it cannot be a generator.
+   * - With a plain state, keep the records in `Map`s, and keep no reference to them outside the state. Do not use
+   *   `Map.prototype.get.call`.
+   * - With a class or a custom `snapshot`, that function must capture the whole state before it returns, so it cannot
+   *   be a generator.
    */
   readonly concurrentSnapshots?: boolean | undefined;
 }
@@ -24,7 +27,10 @@ export interface CapturedState {
   release(): void;
 }
 
-/** @param snapshot - the application's function, or `false` if the state machine has no snapshots @throws `bad-option` */
+/**
+ * @param snapshot - the application's function, or `false` if the state machine has no snapshots
+ * @throws `bad-option`
+ */
 export function checkConcurrentSnapshots({ concurrentSnapshots = false }: SnapshotOption, snapshot: unknown): boolean {
   checkBoolean("concurrentSnapshots", concurrentSnapshots);
   if (!concurrentSnapshots) return false;

@@ -1,6 +1,9 @@
 import { badOption, checkFields, kindOf } from "../../env/index.ts";
 
-/** The requests that a provider answers, by name. Each takes at most one input. Inputs and replies are plain data, at most 1 MiB each. */
+/**
+ * The requests that a provider answers, by name. Each takes at most one input. Inputs and replies are plain data, at
+ * most 1 MiB each.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: a parameter's type is inferred from the annotation in the application; `unknown` would reject it
 export type SyncHandlers<Name extends PropertyKey = string> = Readonly<Record<Name, (input: any) => unknown>>;
 
@@ -20,8 +23,9 @@ export interface SyncTarget {
 /** What the `session` of a custom sync can use. */
 export interface SyncSession<Handlers extends SyncHandlers<keyof Handlers>> extends SyncTarget {
   /**
-   * Calls one of the provider's handlers. Concurrent calls are pipelined, and answered in order. It never rejects: if a call
-   * fails or the session is over, `signal` aborts and the promise stays pending, so `finally` blocks around it do not run.
+   * Calls one of the provider's handlers. Concurrent calls are pipelined, and answered in order. It never rejects: if a
+   * call fails or the session is over, `signal` aborts and the promise stays pending, so `finally` blocks around it do
+   * not run.
    */
   readonly ask: <Name extends keyof Handlers & string>(
     name: Name,
@@ -35,7 +39,8 @@ export interface SyncSession<Handlers extends SyncHandlers<keyof Handlers>> exte
  * A custom way to catch up a member that is too far behind for the log. It replaces the download of a snapshot.
  *
  * The result is verified against the hashes of that snapshot, so `snapshot` must return exactly the same chunks for it
- * as for the provider's state, in the same order. If it does not, or if the sync fails, the member fetches the snapshot.
+ * as for the provider's state, in the same order. If it does not, or if the sync fails, the member fetches the
+ * snapshot.
  *
  * A session's state has all commands in its member's log applied. In rare cases the last few were never committed, and
  * a session that only adds data then fails verification. `ask` infers its types if `provider` is written above
@@ -52,7 +57,10 @@ export interface StateSync<State, Handlers extends SyncHandlers<keyof Handlers> 
    * from the snapshot and shared by all sessions, so handlers must not change it. They may be asynchronous.
    */
   readonly provider: (state: State, target: SyncTarget) => Handlers | Promise<Handlers>;
-  /** Runs on the member that is behind. It changes `state`, a copy of that member's state, until it equals the provider's. */
+  /**
+   * Runs on the member that is behind. It changes `state`, a copy of that member's state, until it equals the
+   * provider's.
+   */
   readonly session: (state: State, session: SyncSession<NoInfer<Handlers>>) => Promise<void>;
 }
 

@@ -9,7 +9,8 @@ const RUST_METHODS = ["signature", "stateSync", "leadershipPreference"];
  * Checks early that the state machine can create a state, because a member only finds out after opening its store. An
  * error thrown by `state` itself may be transient, so it is left to the member.
  *
- * @returns warnings about mistakes that would show only much later. They are no errors, because a program may never get that far
+ * @returns warnings about mistakes that would show only much later. They are no errors, because a program may never get
+ * that far
  * @throws `bad-option`
  */
 export function checkFirstState(machine: AnyMachine, runtime: MachineRuntime): readonly string[] {

@@ -2,7 +2,10 @@ import { badOption, checkNotPromise, checkSynchronous, kindOf } from "../../env/
 import { withoutClockOrRandom } from "./deterministic-globals.ts";
 import { kindOf as plainKindOf } from "./plain/plain-kinds.ts";
 
-/** By version, a function that converts the previous shape of the state. It changes the state in place, or returns a new one. */
+/**
+ * By version, a function that converts the previous shape of the state. It changes the state in place, or returns a new
+ * one.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: the previous shape has no type in this build
 export type Migrations = Readonly<Record<number, (state: any) => unknown>>;
 
@@ -14,7 +17,11 @@ export interface StateMigration {
 /** How many values `isPartOf` reads. It looks for a slip in a one-line function, which does not reach far. */
 const SEARCHED_MAX = 10_000;
 
-/** Validates the option, and returns its migrations, oldest first. @throws `bad-option` */
+/**
+ * Validates the option, and returns its migrations, oldest first.
+ *
+ * @throws `bad-option`
+ */
 export function checkMigrations(migrations: Migrations | undefined, versionMax: number): readonly StateMigration[] {
   if (migrations === undefined) return [];
   if (typeof migrations !== "object" || migrations === null || plainKindOf(migrations) !== "record")
@@ -31,7 +38,11 @@ export function checkMigrations(migrations: Migrations | undefined, versionMax: 
   return checked.sort((a, b) => a.version - b.version);
 }
 
-/** Runs these migrations in order. @throws whatever one of them throws; `bad-option` */
+/**
+ * Runs these migrations in order.
+ *
+ * @throws whatever one of them throws; `bad-option`
+ */
 export function migrate(stored: object, migrations: readonly StateMigration[]): object {
   let state = stored;
   for (const { version, convert } of migrations) {

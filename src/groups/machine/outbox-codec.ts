@@ -1,12 +1,19 @@
-/** The two things that an outbox stores: acknowledgements in the log, and pending messages in snapshots. Since 0.9.0. */
+/**
+ * The two things that an outbox stores: acknowledgements in the log, and pending messages in snapshots. Since 0.9.0.
+ */
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** An acknowledgement bypasses the application's codec. No MessagePack or UTF-8 starts with the first of these bytes. */
+/**
+ * An acknowledgement bypasses the application's codec. No MessagePack or UTF-8 starts with the first of these bytes.
+ */
 const MAGIC = Buffer.from("\xc1mosaik/outbox", "latin1");
 const CHUNK_BYTES = 16 * 1_024;
 
-/** Identifies a message in its queue. It is not a counter, so a build that emits more or less for one command cannot shift the other messages. */
+/**
+ * Identifies a message in its queue. It is not a counter, so a build that emits more or less for one command cannot
+ * shift the other messages.
+ */
 export interface MessagePlace {
   /** The incarnation in which the command ran. */
   readonly origin: string;

@@ -1,7 +1,10 @@
 import { badOption, checkName, kindOf } from "../../env/index.ts";
 import { type Codec, checkCodec, type InlineCodec, inlineCodec, inlineMessagePack } from "../../wire/index.ts";
 
-/** The options with which a state machine takes over the logs, snapshots and backups that have a different name or codec. */
+/**
+ * The options with which a state machine takes over the logs, snapshots and backups that have a different name or
+ * codec.
+ */
 export interface PreviousOptions<Command> {
   /**
    * The names that this state machine had before. A group rejects a log, snapshot or backup that was recorded under any
@@ -21,7 +24,10 @@ export interface Previous {
   readonly codecs: readonly InlineCodec<unknown>[];
 }
 
-/** @param codecName - the name of the current codec @throws `bad-option` */
+/**
+ * @param codecName - the name of the current codec
+ * @throws `bad-option`
+ */
 export function checkPrevious<Command>(options: PreviousOptions<Command>, codecName: string): Previous {
   const names = listOf("previousNames", options.previousNames);
   for (const [at, name] of names.entries()) checkName(`previousNames[${at}]`, name);

@@ -29,8 +29,8 @@ export function fieldsOf(initial: object): readonly string[] | undefined {
 }
 
 /**
- * Builds the state of a `defineMachine` from a snapshot that any build may have written. It runs the migrations after `version`, and then adds the
- * fields that are new.
+ * Builds the state of a `defineMachine` from a snapshot that any build may have written. It runs the migrations after
+ * `version`, and then adds the fields that are new.
  *
  * @throws whatever `restore` or a migration throws; `bad-option`; DecodeError
  */
@@ -72,7 +72,9 @@ function checkKind(migrated: object, initial: object): object {
   throw badOption("migrations", `must leave the same kind of value as \`state\` returns, got ${kindOf(migrated)}`);
 }
 
-/** Inserts each new field where a member that replays the whole log has it, because digests depend on the order of keys. */
+/**
+ * Inserts each new field where a member that replays the whole log has it, because digests depend on the order of keys.
+ */
 function withFields(state: object, added: readonly string[], initial: object): object {
   const ranks = new Map(Object.keys(initial).map((field, rank) => [field, rank]));
   const rankOf = (field: string): number => ranks.get(field) ?? ranks.size;

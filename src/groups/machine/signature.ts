@@ -8,8 +8,9 @@ const HASH_DIGITS = 16;
 const DEPTH_MAX = 16;
 
 /**
- * The text that members compare and that messages show. It looks like JSON with sorted keys, but Sets and Maps keep their order. A long
- * one is abbreviated to its start and a hash. Logs store this text, so the result for a given value must never change.
+ * The text that members compare and that messages show. It looks like JSON with sorted keys, but Sets and Maps keep
+ * their order. A long one is abbreviated to its start and a hash. Logs store this text, so the result for a given value
+ * must never change.
  *
  * @throws `bad-option`
  */

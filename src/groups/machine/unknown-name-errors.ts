@@ -6,7 +6,10 @@ const NAMES_REPORTED_MAX = 12;
 /** The name of the state machine of a group that was joined without one. */
 export const NO_MACHINE = "mosaik/none";
 
-/** Thrown for a command in the log that this state machine does not define. Leaders reject garbage, so this means that the member needs a different build. */
+/**
+ * Thrown for a command in the log that this state machine does not define. Leaders reject garbage, so this means that
+ * the member needs a different build.
+ */
 export class UnknownCommand extends DecodeError {
   readonly unknownCommand: string;
 
@@ -34,7 +37,11 @@ export function needsMachine(option: "command" | "query", subject = `a ${option}
   return wrongCall(option, `${subject} requires a state machine: write \`join(name, { machine, expect })\``);
 }
 
-/** The error for a command or query that does not have exactly one field. @param given - the fields that count */
+/**
+ * The error for a command or query that does not have exactly one field.
+ *
+ * @param given - the fields that count
+ */
 export function wrongFields(
   option: "command" | "query",
   fields: Readonly<Record<string, unknown>>,

@@ -1,8 +1,8 @@
 import type { GroupMember } from "./group-member.ts";
 
 /**
- * True if the application has closed a group or is closing it, but keeps others open. A node that shuts down announces the close of all its members
- * first, so this is false for each of them.
+ * True if the application has closed a group or is closing it, but keeps others open. A node that shuts down announces
+ * the close of all its members first, so this is false for each of them.
  *
  * @param member - undefined if the node no longer has the group
  */

@@ -7,7 +7,10 @@ import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { GroupMember } from "./group-member.ts";
 import { waitUntilCurrent } from "./wait-until-current.ts";
 
-/** A follower that must install a snapshot loses the results of its calls, so it gets this long to fetch the entries instead. */
+/**
+ * A follower that must install a snapshot loses the results of its calls, so it gets this long to fetch the entries
+ * instead.
+ */
 const FOLLOWER_WAIT_MS = 2_000;
 
 const MESSAGES: Readonly<Record<CompactionFailure, string>> = {
@@ -29,7 +32,10 @@ export interface CompactionOptions {
   readonly signal: AbortSignal;
 }
 
-/** @throws `compaction-failed`, `group-offline`, `storage-full`; the error that stopped the member; the reason of `signal` */
+/**
+ * @throws `compaction-failed`, `group-offline`, `storage-full`; the error that stopped the member; the reason of
+ * `signal`
+ */
 export async function compactHistory(
   member: Member,
   context: MemberContext,
@@ -72,7 +78,8 @@ class Compaction {
     if (!replica.canTransferState) throw failed("no-snapshot");
     await this.#until(() => history.replayCheck?.isReading !== true);
     if (history.replayCheck?.hasMismatch === true && !force) throw failed("history-changed");
-    // A segment is deleted only as a whole, so no entry after the snapshot may share one with an old command. A follower may not have written those yet.
+    // A segment is deleted only as a whole, so no entry after the snapshot may share one with an old command. A
+    // follower may not have written those yet.
     await driver.written();
     await storage.startSegment?.();
     await this.#dropLogUpTo(await this.#takeSnapshot(driver.raft.last.index));

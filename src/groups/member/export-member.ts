@@ -5,7 +5,10 @@ import type { GroupMember } from "./group-member.ts";
 import type { Precedence } from "./precedence.ts";
 import { waitUntilCurrent } from "./wait-until-current.ts";
 
-/** A group that was just joined usually forms within this time. Without the wait, a service that keeps adding groups could never save them all. */
+/**
+ * A group that was just joined usually forms within this time. Without the wait, a service that keeps adding groups
+ * could never save them all.
+ */
 const FORMING_WAIT_MS = 5_000;
 
 /**

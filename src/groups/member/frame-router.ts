@@ -47,7 +47,9 @@ export class FrameRouter {
     this.#options = options;
   }
 
-  /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
+  /**
+   * Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change.
+   */
   onFrame(connection: MemberConnection, frame: MemberFrame): void {
     const { member, ticker, lost, leaderRoute, staleStores, update } = this.#options;
     if (frame.type === "status") return this.#onStatus(connection);
@@ -122,7 +124,10 @@ export class FrameRouter {
   }
 }
 
-/** True for the frames of an idle group: heartbeats, their replies, wall clocks, and the `fetch` that a member without a vote repeats every second. */
+/**
+ * True for the frames of an idle group: heartbeats, their replies, wall clocks, and the `fetch` that a member without a
+ * vote repeats every second.
+ */
 function isRoutine(frame: MemberFrame): boolean {
   if (frame.type === "group-time") return frame.wallMs !== undefined;
   if (frame.type !== "raft") return frame.type === "fetch";

@@ -3,7 +3,10 @@ import { GROUP_ROLES } from "../peers/access-rule-options.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";
 import type { GroupMember } from "./group-member.ts";
 
-/** The state of a member as plain JSON, for `inspect()`. Applications read its keys, so they do not follow renames in the code. */
+/**
+ * The state of a member as plain JSON, for `inspect()`. Applications read its keys, so they do not follow renames in
+ * the code.
+ */
 export function inspectMember(member: GroupMember): object {
   const { raftNode, connections, proposer, reads, events } = member;
   const snapshots = raftNode?.history.snapshots;

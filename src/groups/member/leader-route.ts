@@ -10,7 +10,10 @@ import type { MemberConnections } from "../peers/member-connections.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
-/** Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while there is no leader. */
+/**
+ * Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while
+ * there is no leader.
+ */
 export class LeaderRoute {
   readonly #selfId: PeerId;
   readonly #connections: Pick<MemberConnections, "get">;

@@ -3,7 +3,11 @@ import type { IncarnationId, Storage, StorageFactory } from "../../storage/index
 import type { MemberOptions } from "../driver/member-context.ts";
 import { QUARANTINE_REASONS } from "../formation/quarantine-reasons.ts";
 
-/** Opens the store of a group. @param discard - a store of this incarnation is quarantined and replaced */
+/**
+ * Opens the store of a group.
+ *
+ * @param discard - a store of this incarnation is quarantined and replaced
+ */
 export async function openStore(
   factory: StorageFactory,
   group: UniqueId,
@@ -21,7 +25,10 @@ export async function openStore(
   return factory.open(group);
 }
 
-/** Opens the `StateFile` that belongs to this store, if the state has one. A free store has none, so any file is left from a store that is gone. */
+/**
+ * Opens the `StateFile` that belongs to this store, if the state has one. A free store has none, so any file is left
+ * from a store that is gone.
+ */
 export function openFile({ runtime, storage, groupId }: MemberOptions, store: Storage): void {
   runtime.file?.open({ directory: storage.directory, groupId, simulatedFiles: storage.simulatedFiles?.(groupId) });
   if (store.incarnation === undefined) runtime.file?.setAside();

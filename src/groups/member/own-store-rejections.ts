@@ -12,14 +12,18 @@ import { isQuarantineReason } from "../peers/known-stores.ts";
 const REJECTION_MS = 15_000;
 /** A dialer rejects a store only after this member has adopted the link, so a younger connection proves nothing. */
 const ACCEPTED_AFTER_MS = 1_000;
-/** A store that this process created is given up only after it has been rejected this long. The time doubles, because a copy may keep displacing it. */
+/**
+ * A store that this process created is given up only after it has been rejected this long. The time doubles, because a
+ * copy may keep displacing it.
+ */
 const OWN_CREATION_MS = 30_000;
 
 /**
  * Reacts when other members reject this member's store as stale.
  *
- * Since 0.5.0 they have checked that the other voters are a quorum (`StaleStores`). Earlier versions reject the store regardless, so this member checks
- * that itself. Until then it stays out of elections, because two stale stores could elect each other.
+ * Since 0.5.0 they have checked that the other voters are a quorum (`StaleStores`). Earlier versions reject the store
+ * regardless, so this member checks that itself. Until then it stays out of elections, because two stale stores could
+ * elect each other.
  */
 export class OwnStoreRejections {
   readonly #context: MemberContext;
@@ -35,7 +39,10 @@ export class OwnStoreRejections {
     this.#store = store;
   }
 
-  /** False if this member must ignore the peer in elections. A member that has rejected this store knows better, and may be elected once it connects. */
+  /**
+   * False if this member must ignore the peer in elections. A member that has rejected this store knows better, and may
+   * be elected once it connects.
+   */
   mayElectWith(peer: PeerId): boolean {
     return this.#rejections.size === 0 || !this.#mayBeCopy || this.#rejections.has(peer);
   }
@@ -72,7 +79,10 @@ export class OwnStoreRejections {
     this.#store.quarantineAsStale(by);
   }
 
-  /** True once the peer has accepted this store, and no election can lose its entries. Its silence settles nothing for a store that may be a copy. */
+  /**
+   * True once the peer has accepted this store, and no election can lose its entries. Its silence settles nothing for a
+   * store that may be a copy.
+   */
   #isSettledWith(peer: PeerId): boolean {
     const connection = this.#context.connections.get(peer);
     if (connection === undefined) return !this.#mayBeCopy && !this.#isRejectedBy(peer);
@@ -88,7 +98,10 @@ export class OwnStoreRejections {
     );
   }
 
-  /** Counts the voters that reject this store, and those that have a leader without it. A stale store that is rejected too has none. */
+  /**
+   * Counts the voters that reject this store, and those that have a leader without it. A stale store that is rejected
+   * too has none.
+   */
   get #areOthersQuorum(): boolean {
     const { raftNode } = this.#store;
     if (raftNode?.role !== "voter") return true;

@@ -15,7 +15,10 @@ interface PrecedenceOptions extends Pick<MemberContext, "name" | "connections" |
   readonly readiness: Pick<DeployReadiness, "isReached">;
 }
 
-/** Takes this member out of service while a different incarnation has the data, and reports that to the other members and as a problem. */
+/**
+ * Takes this member out of service while a different incarnation has the data, and reports that to the other members
+ * and as a problem.
+ */
 export class Precedence {
   readonly #options: PrecedenceOptions;
   #raftNode: RaftNode | undefined;

@@ -2,7 +2,11 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { RecentEvents } from "./recent-events.ts";
 
-/** Adds traffic for ten seconds, and counts the ticks in turns of this length. @returns true if it was ever heavy */
+/**
+ * Adds traffic for ten seconds, and counts the ticks in turns of this length.
+ *
+ * @returns true if it was ever heavy
+ */
 function isEverHeavy(events: RecentEvents, perTick: number, turnTicks: number): boolean {
   let isHeavy = false;
   for (let tick = 0; tick < 400; tick += turnTicks) {

@@ -1,6 +1,8 @@
 import { TICK_MS } from "../driver/ticks.ts";
 
-/** A member keeps ticking for this long after a change, and its group counts as idle after this long without any event. */
+/**
+ * A member keeps ticking for this long after a change, and its group counts as idle after this long without any event.
+ */
 const IDLE_TICKS = 1_000 / TICK_MS;
 /** What an event started, such as a comparison of replicas, is over after this time. */
 const SETTLED_TICKS = 5_000 / TICK_MS;
@@ -10,8 +12,9 @@ const TRAFFIC_PER_TICK = 4;
 const TRAFFIC_MAX = TRAFFIC_PER_TICK * IDLE_TICKS;
 
 /**
- * Tracks how long ago a member's last events were. *Traffic* is what commands and reads cause, and every other event is a *change*. Heavy traffic
- * counts as a change too: ticks then cost little per command, and the duties must keep up with a log that grows quickly.
+ * Tracks how long ago a member's last events were. *Traffic* is what commands and reads cause, and every other event is
+ * a *change*. Heavy traffic counts as a change too: ticks then cost little per command, and the duties must keep up
+ * with a log that grows quickly.
  */
 export class RecentEvents {
   #sinceEvent = 0;

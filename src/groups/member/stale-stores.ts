@@ -9,11 +9,17 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
-/** A stale store that has not been quarantined after this long is accepted. A suspicion without new evidence expires after the same time. */
+/**
+ * A stale store that has not been quarantined after this long is accepted. A suspicion without new evidence expires
+ * after the same time.
+ */
 const SUSPICION_MS = 10_000;
 /** A poll is lost if its connection breaks, so a voter that has not answered is asked again. */
 const POLL_AGAIN_MS = 2_000;
-/** A store that stays is reported for this long, and meanwhile does not count toward the quorum that lets another one be quarantined. */
+/**
+ * A store that stays is reported for this long, and meanwhile does not count toward the quorum that lets another one be
+ * quarantined.
+ */
 const REPORTED_MS = 5 * 60_000;
 const VERDICT_EVERY_MS = 1_000;
 /** Polls are strong reads, which members of all versions answer. Their numbers are above those of real reads. */
@@ -33,11 +39,12 @@ interface Suspicion {
 }
 
 /**
- * Decides what happens to another member's store that went back in time. The evidence is a hello without the opening that this member saw last, or a
- * follower that lacks entries which it has acknowledged.
+ * Decides what happens to another member's store that went back in time. The evidence is a hello without the opening
+ * that this member saw last, or a follower that lacks entries which it has acknowledged.
  *
- * The store has forgotten votes and entries, so it should be quarantined. But only a quorum can give its successor a vote, so the other voters must
- * first answer a poll. If they are too few, the store stays, gets its entries again, and is reported.
+ * The store has forgotten votes and entries, so it should be quarantined. But only a quorum can give its successor a
+ * vote, so the other voters must first answer a poll. If they are too few, the store stays, gets its entries again, and
+ * is reported.
  */
 export class StaleStores {
   readonly #context: MemberContext;
@@ -76,7 +83,10 @@ export class StaleStores {
       if (suspicion.request === request) suspicion.answered.add(member);
   }
 
-  /** Deals with the followers that Raft has found to be rolled back. They get no entries meanwhile, so that none becomes ready and then loses its store. */
+  /**
+   * Deals with the followers that Raft has found to be rolled back. They get no entries meanwhile, so that none becomes
+   * ready and then loses its store.
+   */
   tick(): void {
     const raftNode = this.#raftNode();
     if (raftNode?.isLeader !== true) return;
@@ -90,7 +100,8 @@ export class StaleStores {
     const { member, status } = connection;
     const suspicion = this.#suspect(raftNode, member);
     const verdict = this.#decide(raftNode, member, suspicion);
-    // A follower may have fetched the entries just after its rejection. Its status shows that before its answer arrives.
+    // A follower may have fetched the entries just after its rejection. Its status shows that before its answer
+    // arrives.
     if (verdict === "accept" || status.index >= suspicion.commit) {
       this.#accept(member, suspicion);
       return raftNode.driver.enqueue({ type: "resend", to: member });
@@ -105,7 +116,10 @@ export class StaleStores {
     void connection.close(CLOSE.groupStaleStore, quarantineReason(LACKS_ENTRIES, storeOf(member)));
   }
 
-  /** Records evidence against a store. A new suspicion polls the voters, because an open connection does not prove that its peer is alive. */
+  /**
+   * Records evidence against a store. A new suspicion polls the voters, because an open connection does not prove that
+   * its peer is alive.
+   */
   #suspect(raftNode: RaftNode, member: MemberId): Suspicion {
     const nowMs = this.#context.env.clock.monotonicMs();
     for (const [one, { seenMs }] of this.#suspicions) if (nowMs - seenMs > SUSPICION_MS) this.#suspicions.delete(one);

@@ -4,13 +4,25 @@ import { TICK_MS, ticks, turnTicks } from "../driver/ticks.ts";
 import type { GroupMember } from "./group-member.ts";
 import { RecentEvents } from "./recent-events.ts";
 
-/** Once a steady group has committed in this many turns in a row, a member counts several ticks in one turn, but no more than a heartbeat interval. */
+/**
+ * Once a steady group has committed in this many turns in a row, a member counts several ticks in one turn, but no more
+ * than a heartbeat interval.
+ */
 const LONG_TURN = { afterTurns: 8, ticks: 3 } as const;
-/** Raft may be this far behind when a write starts. It gets the missed ticks later, and counts them as time that the disk took. */
+/**
+ * Raft may be this far behind when a write starts. It gets the missed ticks later, and counts them as time that the
+ * disk took.
+ */
 const BEHIND_TICKS_MAX = 150 / TICK_MS;
-/** How often a sleeping member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
+/**
+ * How often a sleeping member runs its duties while it watches something, once it has nothing to watch, and if it also
+ * hibernates.
+ */
 const DUTIES_MS = { watching: 1_000, settled: 5_000, hibernating: 30_000 } as const;
-/** A node with more groups than this runs the duties of hibernating ones less often. They only watch periods of many minutes. */
+/**
+ * A node with more groups than this runs the duties of hibernating ones less often. They only watch periods of many
+ * minutes.
+ */
 const HIBERNATING = { groups: 25, slowdownMax: 4 } as const;
 
 /** What a member wakes up for, on the monotonic clock. A part that does not apply is `Infinity`. */
@@ -45,11 +57,13 @@ export interface TickerOptions
 }
 
 /**
- * Decides when a member runs. An active member runs on every tick, or on every few while commits are its only events. A second after the last change, it
- * sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it wakes. Time past the deadline is never counted, so a process that was
- * blocked or frozen reads its pending input before any timeout expires.
+ * Decides when a member runs. An active member runs on every tick, or on every few while commits are its only events. A
+ * second after the last change, it sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it
+ * wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its pending input
+ * before any timeout expires.
  *
- * A member handles light traffic in its sleep (see `RecentEvents`). Only if that leaves work open for a whole tick does it tick, until the work is done.
+ * A member handles light traffic in its sleep (see `RecentEvents`). Only if that leaves work open for a whole tick does
+ * it tick, until the work is done.
  */
 export class Ticker implements Activity {
   readonly #options: TickerOptions;
@@ -120,7 +134,9 @@ export class Ticker implements Activity {
     this.plan();
   }
 
-  /** Like `markTraffic`, before a command, a read or entries are handled. A caller waits for those, so no duties run. */
+  /**
+   * Like `markTraffic`, before a command, a read or entries are handled. A caller waits for those, so no duties run.
+   */
   onRequest(): void {
     this.#options.member.raftNode?.hibernation.wake();
     if (this.#isAsleep && this.#uncountedTicks > BEHIND_TICKS_MAX) this.catchUpRaft();
@@ -130,14 +146,18 @@ export class Ticker implements Activity {
   #resumeTicks(): void {
     this.#isAsleep = false;
     this.#isTurnLong = false;
-    // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers would split the vote.
+    // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers
+    // would split the vote.
     const count = this.#takeElapsedTicks();
     if (count > 0) this.#tickRaft(count);
     const soonMs = this.#nowMs + this.#activeIntervalMs;
     if (soonMs < this.#dueMs) this.#setTimer(soonMs);
   }
 
-  /** Like `markActive`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep. Never call it during a Raft step. */
+  /**
+   * Like `markActive`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep.
+   * Never call it during a Raft step.
+   */
   wake(): void {
     // After a `markActive`, the duties are still behind until the next tick.
     const behindTicks = this.#dutyTicks + (this.#isAsleep ? this.#uncountedTicks : 0);
@@ -146,7 +166,10 @@ export class Ticker implements Activity {
     this.markActive();
   }
 
-  /** Makes sure that a sleeping member gets the ticks that its work needs, whatever started that work. Safe during a Raft step. */
+  /**
+   * Makes sure that a sleeping member gets the ticks that its work needs, whatever started that work. Safe during a
+   * Raft step.
+   */
   watchWork(): void {
     if (!this.#isAsleep) return;
     const { member, scope, timers } = this.#options;
@@ -168,7 +191,10 @@ export class Ticker implements Activity {
     this.#resumeTicks();
   }
 
-  /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
+  /**
+   * Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets
+   * an input.
+   */
   catchUp(): void {
     if (!this.#isAsleep) return;
     const count = this.#takeElapsedTicks();
@@ -191,13 +217,18 @@ export class Ticker implements Activity {
     if (this.#isAsleep && this.#dueMs - this.#countedMs < 2 * this.#heartbeatTicks * TICK_MS) this.plan();
   }
 
-  /** The lease has started or ended. An active member of a node with many groups may not tick before its next change. */
+  /**
+   * The lease has started or ended. An active member of a node with many groups may not tick before its next change.
+   */
   onLease(): void {
     const atMs = this.#options.member.raftNode?.driver.leaseChangeMs ?? Number.POSITIVE_INFINITY;
     if (atMs < this.#dueMs) this.#setTimer(atMs);
   }
 
-  /** The member started or stopped hibernating. Raft does not get the ticks in between, because it learns how long its peers were silent instead. */
+  /**
+   * The member started or stopped hibernating. Raft does not get the ticks in between, because it learns how long its
+   * peers were silent instead.
+   */
   onHibernation(): void {
     const count = this.#takeElapsedTicks();
     this.#dutyTicks += count;

@@ -11,8 +11,9 @@ type Context = Pick<MemberContext, "connections" | "isObserver" | "onChange"> &
   Pick<MemberOptions, "directory" | "knownVoters" | "name" | "problems">;
 
 /**
- * Detects that an observer cannot connect to the leader. Its replica stays current through other members, so only its calls show that.
- * An observer that makes none never dials the leader, and is not affected. The wait restarts when a connection opens, or the leader changes.
+ * Detects that an observer cannot connect to the leader. Its replica stays current through other members, so only its
+ * calls show that. An observer that makes none never dials the leader, and is not affected. The wait restarts when a
+ * connection opens, or the leader changes.
  */
 export class UnreachableLeader {
   readonly #context: Context;
@@ -47,7 +48,11 @@ export class UnreachableLeader {
     this.#waitedTicks = 0;
   }
 
-  /** Called with the member's duties. @param waitedTicks - for how many of the last ticks a call has been pending */
+  /**
+   * Called with the member's duties.
+   *
+   * @param waitedTicks - for how many of the last ticks a call has been pending
+   */
   tick(waitedTicks: number): void {
     if (this.#leader === undefined) return;
     const { connections, problems, onChange } = this.#context;

@@ -3,7 +3,10 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { GroupMember } from "./group-member.ts";
 
-/** The code that owns a state machine, and so knows what the questions mean. Both methods may throw a `DecodeError`, which closes the connection. */
+/**
+ * The code that owns a state machine, and so knows what the questions mean. Both methods may throw a `DecodeError`,
+ * which closes the connection.
+ */
 export interface QuestionHandler {
   /** Answers from this member's replica. Undefined sends no answer. */
   answer(question: Uint8Array): Uint8Array | undefined;
@@ -11,11 +14,11 @@ export interface QuestionHandler {
 }
 
 /**
- * Lets a member that is behind ask the leader and the other voters about their replicas. A replica holds only committed commands, so an answer is true
- * of some position in this incarnation's log, but not necessarily the latest.
+ * Lets a member that is behind ask the leader and the other voters about their replicas. A replica holds only committed
+ * commands, so an answer is true of some position in this incarnation's log, but not necessarily the latest.
  *
- * A question goes to all connected voters, because the answer of one may be queued behind the log that it sends. Neither side keeps any state, so
- * there can be any number of answers, in any order. Members before 0.10.0 send none.
+ * A question goes to all connected voters, because the answer of one may be queued behind the log that it sends.
+ * Neither side keeps any state, so there can be any number of answers, in any order. Members before 0.10.0 send none.
  */
 export class VoterQuestions {
   handler: QuestionHandler | undefined;

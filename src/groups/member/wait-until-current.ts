@@ -2,7 +2,8 @@ import { whenAborted } from "../../env/index.ts";
 import type { ReadRequests, ReadWaiter } from "../driver/read-requests.ts";
 
 /**
- * Waits as a strong read does, until the local replica has every acknowledged write. The caller must make sure that the read is sent.
+ * Waits as a strong read does, until the local replica has every acknowledged write. The caller must make sure that the
+ * read is sent.
  *
  * @returns false if no leader confirmed that in time, or `signal` aborted
  */

@@ -1,6 +1,11 @@
 import { type ConditionWaits, type Scope, tryWithin } from "../../env/index.ts";
 
-/** Waits for a condition. @returns undefined after `timeoutMs` @throws the reason of `signal`; the error that stopped the member */
+/**
+ * Waits for a condition.
+ *
+ * @returns undefined after `timeoutMs`
+ * @throws the reason of `signal`; the error that stopped the member
+ */
 export function waitWithin<T>(
   { scope, conditions }: { readonly scope: Scope; readonly conditions: ConditionWaits },
   timeoutMs: number,

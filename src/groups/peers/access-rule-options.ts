@@ -54,7 +54,8 @@ export function checkGroupRule(rule: GroupRule | undefined): CheckedRule {
 }
 
 /**
- * Rejects a second `join` with a different rule. Functions and validators are compared by identity, because the same source text may trust different keys.
+ * Rejects a second `join` with a different rule. Functions and validators are compared by identity, because the same
+ * source text may trust different keys.
  *
  * @throws `definition-conflict`
  */

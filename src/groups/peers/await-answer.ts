@@ -11,8 +11,9 @@ export interface AnswerWaitOptions {
 }
 
 /**
- * Calls `onSilence` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer arrives.
- * A partly received frame counts as activity, because on a slow link the answer is either that frame or queued behind it.
+ * Calls `onSilence` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer
+ * arrives. A partly received frame counts as activity, because on a slow link the answer is either that frame or queued
+ * behind it.
  */
 export function awaitAnswer({ link }: MemberConnection, { scope, silentMs, onSilence }: AnswerWaitOptions): Timer {
   let { receivedBytes } = link;

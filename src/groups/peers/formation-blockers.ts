@@ -5,7 +5,10 @@ import { isAboutNames } from "./handshake.ts";
 /** A rejection or hello stays valid this long, because the group still exists while the other member restarts. */
 export const REFUSED_US = 60_000_000;
 
-/** Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
+/**
+ * Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it,
+ * and only log it.
+ */
 export const NO_GROUP_YET = " (its group has not formed)";
 
 export interface RejectedMember {
@@ -13,7 +16,8 @@ export interface RejectedMember {
   /**
    * - `refusing`: the member's `require` recently rejected this node, or their state machines differ.
    * - `serving`: this node recently rejected the member, whose group has formed.
-   * - `unheard`: this node rejects the member, which has sent no recent hello. Only a hello shows whether a member serves the group.
+   * - `unheard`: this node rejects the member, which has sent no recent hello. Only a hello shows whether a member
+   *   serves the group.
    * - `undecided`: one side has not evaluated `require` for the other yet.
    */
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
@@ -23,11 +27,16 @@ export interface RejectedMember {
   readonly mismatch?: string;
 }
 
-/** Tracks members that a `require` rule or a different state machine separates from this node. This node must not form the group while one of them may be serving it. */
+/**
+ * Tracks members that a `require` rule or a different state machine separates from this node. This node must not form
+ * the group while one of them may be serving it.
+ */
 export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
-  /** Rejections by members without an incarnation. They hold no data, so they count only while the member is advertised. */
+  /**
+   * Rejections by members without an incarnation. They hold no data, so they count only while the member is advertised.
+   */
   readonly #refusingWithoutGroupUs = new Map<PeerId, number>();
   readonly #servingUs = new Map<PeerId, number>();
   /** The time of the last hello from each member that this node rejects. */
@@ -64,13 +73,21 @@ export class FormationBlockers {
     this.#recordPeer(reason.endsWith(NO_GROUP_YET) ? this.#refusingWithoutGroupUs : this.#refusingUs, peer);
   }
 
-  /** Called with the hello of a member that this node rejects. @param isOpen - its incarnation accepts commands */
+  /**
+   * Called with the hello of a member that this node rejects.
+   *
+   * @param isOpen - its incarnation accepts commands
+   */
   onRefusedHello(peer: PeerId, isOpen: boolean): void {
     this.#recordPeer(this.#heardUs, peer);
     if (isOpen) this.#recordPeer(this.#servingUs, peer);
   }
 
-  /** Called when either side rejects the other's state machine. @param hasNoGroup - the peer has no incarnation */
+  /**
+   * Called when either side rejects the other's state machine.
+   *
+   * @param hasNoGroup - the peer has no incarnation
+   */
   onOtherMachine(peer: PeerId, reason: string, hasNoGroup: boolean): void {
     if (!this.#mismatches.has(peer) && this.#mismatches.size >= LIMITS.memberConnectionsMax) return;
     // The reason may come from the peer, so it is reduced to one line.
@@ -92,7 +109,8 @@ export class FormationBlockers {
       if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#mismatches.delete(peer);
       else if (!hasNoGroup || isAdvertised(peer)) apart.push({ peer, why: "refusing", hasNoGroup, mismatch: text });
     }
-    // Of two sides without a group, at most one can have `expect` members while the other has fewer, so a few misconfigured nodes need not block it.
+    // Of two sides without a group, at most one can have `expect` members while the other has fewer, so a few
+    // misconfigured nodes need not block it.
     const isOtherSide = ({ hasNoGroup, mismatch = "" }: RejectedMember): boolean =>
       hasNoGroup === true && isAboutNames(mismatch);
     return apart.filter(isOtherSide).length < this.#expect ? apart.filter((member) => !isOtherSide(member)) : apart;

@@ -1,4 +1,5 @@
-// The hand-written parts of the table in `frames.ts`: frames on the hot path, and fields whose parts depend on each other.
+// The hand-written parts of the table in `frames.ts`: frames on the hot path, and fields whose parts depend on each
+// other.
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import type { Entry, Index, LogPosition, MemberId, RaftMessage } from "../../raft/index.ts";
@@ -55,7 +56,10 @@ export function readRaft(reader: ByteReader, arena?: EntryArena): RaftBody {
   return { binding, messages };
 }
 
-/** Maximum commands per frame: twice the largest batch. This is a separate limit because a decoded command costs much more than its bytes. */
+/**
+ * Maximum commands per frame: twice the largest batch. This is a separate limit because a decoded command costs much
+ * more than its bytes.
+ */
 export const FRAME_COMMANDS_MAX = 2 * LIMITS.batchCommandsMax;
 
 export interface CommandsBody {
@@ -159,7 +163,10 @@ export interface ThrownCommand extends CommandPlace {
 
 export const thrown: Field<readonly ThrownCommand[]> = field.custom("thrown", writeThrownCommands, readThrownCommands);
 
-/** Appends the commands. An error equal to the previous one is not resent, because a client may repeat a bad request thousands of times. */
+/**
+ * Appends the commands. An error equal to the previous one is not resent, because a client may repeat a bad request
+ * thousands of times.
+ */
 function writeThrownCommands(writer: ByteWriter, thrown: readonly ThrownCommand[]): void {
   writer.varint(thrown.length);
   let before: string | undefined;

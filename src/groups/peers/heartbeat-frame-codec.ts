@@ -13,7 +13,10 @@ export interface SeatOffer {
   readonly last: LogPosition;
 }
 
-/** The heartbeat of two nodes, over the link of any of their groups. Sent only to peers that announce `GROUP_FEATURE.hibernation`. */
+/**
+ * The heartbeat of two nodes, over the link of any of their groups. Sent only to peers that announce
+ * `GROUP_FEATURE.hibernation`.
+ */
 export interface BeatFrame extends Beat<SeatOffer> {
   readonly type: "beat";
   /** The receiver should send its next beat immediately. */
@@ -35,7 +38,11 @@ export function writeBeatFrame(writer: ByteWriter, frame: BeatFrame): void {
   }
 }
 
-/** Later versions may append fields. @throws DecodeError */
+/**
+ * Later versions may append fields.
+ *
+ * @throws DecodeError
+ */
 export function readBeatFrame(reader: ByteReader): BeatFrame {
   const from = reader.varint();
   if (from === 0) throw new DecodeError("a beat must name its sender's session");

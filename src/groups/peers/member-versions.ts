@@ -13,8 +13,8 @@ const FIND_MS = 3_000;
 type Level = Pick<Support, "format" | "version">;
 
 /**
- * Tracks what each peer can apply, and when a peer with a lower level was last connected. A deploy is settled once no peer has lacked its format or version for
- * a while.
+ * Tracks what each peer can apply, and when a peer with a lower level was last connected. A deploy is settled once no
+ * peer has lacked its format or version for a while.
  */
 export class MemberVersions {
   readonly #nowUs: () => number;
@@ -69,8 +69,8 @@ export class MemberVersions {
   }
 
   /**
-   * The time in ms until this format or version is settled, if no peer with a lower one connects. 0 if it is settled now. Connected peers are not
-   * considered: the caller asks them.
+   * The time in ms until this format or version is settled, if no peer with a lower one connects. 0 if it is settled
+   * now. Connected peers are not considered: the caller asks them.
    */
   settlesInMs(what: keyof Level, value: number): number {
     let lackedUs = this.#sinceUs;

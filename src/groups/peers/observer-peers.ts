@@ -18,7 +18,10 @@ const IDLE_US = 10_000_000;
 /** Maximum failed peers remembered. */
 const AVOIDED_MAX = 1_024;
 
-/** The id under which observers advertise a group. It differs from the group's own id, so that members do not dial thousands of observers. */
+/**
+ * The id under which observers advertise a group. It differs from the group's own id, so that members do not dial
+ * thousands of observers.
+ */
 export function observersOf(group: UniqueId): UniqueId {
   return UniqueId.derive(group, "observers");
 }
@@ -39,14 +42,18 @@ export interface ObserverPeersOptions {
 interface FailedPeer {
   readonly untilUs: number;
   readonly failures: number;
-  /** The peer had no slot for a lasting connection. If it is the leader, it may still accept one for commands and strong reads. */
+  /**
+   * The peer had no slot for a lasting connection. If it is the leader, it may still accept one for commands and strong
+   * reads.
+   */
   readonly mayVisit: boolean;
 }
 
 /**
- * Chooses the few members that an observer connects to, so that thousands of observers put little load on any one member.
- * One is a voter other than the leader, if one has a free slot. The rest may be any members, including observers, so observers form a tree below the voters
- * with some cross links. An observer connects to the leader only when it has something to send, and disconnects after an idle period.
+ * Chooses the few members that an observer connects to, so that thousands of observers put little load on any one
+ * member. One is a voter other than the leader, if one has a free slot. The rest may be any members, including
+ * observers, so observers form a tree below the voters with some cross links. An observer connects to the leader only
+ * when it has something to send, and disconnects after an idle period.
  */
 export class ObserverPeers {
   readonly #options: ObserverPeersOptions;
@@ -177,8 +184,8 @@ function isOwnDial({ link }: MemberConnection): boolean {
 }
 
 /**
- * True if this peer can supply committed entries, because it has a path to a voter that does not pass through this observer. Until this observer has joined an
- * incarnation, a potential initial member counts too.
+ * True if this peer can supply committed entries, because it has a path to a voter that does not pass through this
+ * observer. Until this observer has joined an incarnation, a potential initial member counts too.
  */
 function leadsToVoter(status: MemberStatus, own: MemberStatus): boolean {
   if (own.incarnation === undefined) return status.canVote || status.distance < DISTANCE_MAX;

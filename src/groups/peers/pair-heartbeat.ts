@@ -44,8 +44,9 @@ export interface PairHeartbeatOptions {
 }
 
 /**
- * Gives `HibernationHeartbeat` a timer and a link. In each interval one node sends a beat and the other replies, whichever of them leads the groups, because each beat
- * echoes the last one that went the other way. No work is done per group.
+ * Gives `HibernationHeartbeat` a timer and a link. In each interval one node sends a beat and the other replies,
+ * whichever of them leads the groups, because each beat echoes the last one that went the other way. No work is done
+ * per group.
  */
 export class PairHeartbeat {
   readonly #options: PairHeartbeatOptions;
@@ -54,7 +55,9 @@ export class PairHeartbeat {
   readonly #intervals = new Map<number, number>();
   /** The shortest of them. It outlasts the last seat, whose end the peer must still learn of. */
   #intervalMs = FIRST_INTERVAL_MS;
-  /** The peer does not count as silent before this time, because beats have only just started or become more frequent. */
+  /**
+   * The peer does not count as silent before this time, because beats have only just started or become more frequent.
+   */
   #graceMs = 0;
   #connection: MemberConnection | undefined;
   #isReplyDue = false;
@@ -165,7 +168,9 @@ export class PairHeartbeat {
     this.#connection?.send({ type: "beat", from, to, number, echo, wantsReply, changes });
   }
 
-  /** Sets the timer after a beat was sent. The node with the leaders sends first, or the lower one if both have some. */
+  /**
+   * Sets the timer after a beat was sent. The node with the leaders sends first, or the lower one if both have some.
+   */
   #scheduleNextBeat(nowMs: number): void {
     const { led, followed } = this.#rest.session;
     if (!this.#rest.needsBeats) return;

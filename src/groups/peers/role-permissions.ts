@@ -94,7 +94,10 @@ export class RolePermissions {
     return status.canVote && !status.isUnfit && this.admits("vote", peer);
   }
 
-  /** Whether a peer may remove a voter or transfer leadership. Writers may, and so may voters, which control both anyway. */
+  /**
+   * Whether a peer may remove a voter or transfer leadership. Writers may, and so may voters, which control both
+   * anyway.
+   */
   managementVerdict(peer: PeerId, isVoter: boolean): PeerVerdict {
     return isVoter ? ADMITTED : this.verdictOf("write", peer);
   }

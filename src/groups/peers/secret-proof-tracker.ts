@@ -21,7 +21,8 @@ export interface SecretProofTrackerOptions {
 
 /**
  * Tracks which group secrets each connected member has proved.
- * A hello proves one secret. A member with several secrets, or new ones, proves them all in a frame on each connection, so rotation needs no reconnect.
+ * A hello proves one secret. A member with several secrets, or new ones, proves them all in a frame on each connection,
+ * so rotation needs no reconnect.
  */
 export class SecretProofTracker {
   readonly proofs: SecretProofs;
@@ -38,7 +39,10 @@ export class SecretProofTracker {
     return this.proofs.secrets;
   }
 
-  /** Connected members that have not proved the first secret. They would be disconnected if this member dropped the other secrets now. */
+  /**
+   * Connected members that have not proved the first secret. They would be disconnected if this member dropped the
+   * other secrets now.
+   */
   get withoutFirst(): readonly PeerId[] {
     const [first] = this.all;
     if (first === undefined) return [];

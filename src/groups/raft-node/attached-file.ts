@@ -18,7 +18,10 @@ export interface AttachedFileOptions extends Pick<StateFileEvents, "incarnation"
   readonly progress: () => FileProgress | undefined;
 }
 
-/** The `StateFile` of one incarnation's replica. It outlives the replica, so this also keeps the reports of one incarnation from reaching another. */
+/**
+ * The `StateFile` of one incarnation's replica. It outlives the replica, so this also keeps the reports of one
+ * incarnation from reaching another.
+ */
 export class AttachedFile {
   /** The runtime of the live replica. */
   readonly runtime: MachineRuntime;
@@ -41,7 +44,10 @@ export class AttachedFile {
     });
   }
 
-  /** Waits in the background until the file has been compared with the stored snapshot. Until then, it may turn out to be missing. */
+  /**
+   * Waits in the background until the file has been compared with the stored snapshot. Until then, it may turn out to
+   * be missing.
+   */
   check(): void {
     const onChecked = (): void => {
       this.#isChecked = true;
@@ -104,7 +110,10 @@ export class AttachedFile {
     return this.#file.position();
   }
 
-  /** @throws `closed`, which drops a snapshot silently: the file reports its own problem, and no failure of it must stop the member */
+  /**
+   * @throws `closed`, which drops a snapshot silently: the file reports its own problem, and no failure of it must stop
+   * the member
+   */
   async flush(): Promise<void> {
     try {
       await this.#file.flush();
@@ -113,7 +122,10 @@ export class AttachedFile {
     }
   }
 
-  /** The signature of a state with a file names the build of its engine, so the usual advice about settings would mislead. */
+  /**
+   * The signature of a state with a file names the build of its engine, so the usual advice about settings would
+   * mislead.
+   */
   explain(failure: MachineFailure, agreed: Support | undefined): MachineFailure {
     const { version, signature } = this.#options.context.runtime;
     if (agreed?.version !== version || agreed.signature === signature) return failure;

@@ -17,8 +17,8 @@ export interface CommandInDoubt extends CommandPlace {
 }
 
 /**
- * Stores and reports the commands that the log marks as in doubt, so that an operator can send them again. The mark is in the log, so every member reports
- * them, even after a rollback.
+ * Stores and reports the commands that the log marks as in doubt, so that an operator can send them again. The mark is
+ * in the log, so every member reports them, even after a rollback.
  */
 export class CommandsInDoubt {
   /** The latest ones, for `inspect()`. */

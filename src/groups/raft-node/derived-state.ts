@@ -31,7 +31,10 @@ export function countConnectedVoters(node: NodeView, { connections }: Peers): nu
   return count;
 }
 
-/** An election, leadership transfer, repair or agreement on a failed command is in progress, or the disk is stuck, so ticks must continue. */
+/**
+ * An election, leadership transfer, repair or agreement on a failed command is in progress, or the disk is stuck, so
+ * ticks must continue.
+ */
 export function isUnsettled(node: NodeView): boolean {
   if (node.leader === undefined || node.driver.raft.isHandingOver || node.driver.isDiskStuck) return true;
   return !node.isSound || !node.isFinal(node.replica.position);

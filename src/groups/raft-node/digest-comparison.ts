@@ -5,7 +5,10 @@ import { RecentDigests } from "./recent-digests.ts";
 
 /** Members report once per second, so all connected members report within this time. */
 const WAIT_TICKS = 2_500 / TICK_MS;
-/** An undecided difference of states stays open for this multiple of the time that the leader's digest took, because other members may be slower. */
+/**
+ * An undecided difference of states stays open for this multiple of the time that the leader's digest took, because
+ * other members may be slower.
+ */
 const SLOWER_FACTOR = 20;
 /** A member reported as diverged is not reported again for this long, unless it has repaired its state. */
 const QUIET_TICKS = 600_000 / TICK_MS;
@@ -28,7 +31,10 @@ export interface Difference {
   /** Members with equal results, the side with the most votes first. */
   readonly sides: readonly (readonly PeerId[])[];
   readonly hasMajority: boolean;
-  /** Voters that lack these results, for example after a snapshot, could still form a majority. The next full-state comparison includes them. */
+  /**
+   * Voters that lack these results, for example after a snapshot, could still form a majority. The next full-state
+   * comparison includes them.
+   */
   readonly isOpen: boolean;
   /** Full states were compared. */
   readonly isState: boolean;
@@ -49,8 +55,9 @@ interface Finding {
 }
 
 /**
- * Compares all members' digests with the leader's, and reports the members that differ. A member whose history has changed has no vote, because a
- * bad deploy would otherwise overwrite the last correct state, and a rollback could not undo that.
+ * Compares all members' digests with the leader's, and reports the members that differ. A member whose history has
+ * changed has no vote, because a bad deploy would otherwise overwrite the last correct state, and a rollback could not
+ * undo that.
  */
 export class DigestComparison {
   readonly #self: PeerId;
@@ -82,7 +89,11 @@ export class DigestComparison {
     this.#onDifference = options.onDifference;
   }
 
-  /** Records a member's digests. @param repairs - how many times it has repaired its state */
+  /**
+   * Records a member's digests.
+   *
+   * @param repairs - how many times it has repaired its state
+   */
   onReport(peer: PeerId, repairs: number, digests: readonly Digest[], isHistoryChanged = false): void {
     let report = this.#reports.get(peer);
     if (report === undefined || report.repairs !== repairs) {

@@ -12,8 +12,8 @@ interface LoggedFailures {
 }
 
 /**
- * Logs warnings for commands that throw. Each command name is logged immediately, then once per minute with a failure count, because a client may repeat a bad
- * request endlessly.
+ * Logs warnings for commands that throw. Each command name is logged immediately, then once per minute with a failure
+ * count, because a client may repeat a bad request endlessly.
  */
 export class FailureLogger {
   readonly #logger: Logger;

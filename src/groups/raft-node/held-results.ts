@@ -1,8 +1,8 @@
 import type { CommandPlace } from "../log/failure-records.ts";
 
 /**
- * Holds back the results of all commands after a failed one until the log records the failure. Until then a new leader may still apply the command, which would
- * change all later results.
+ * Holds back the results of all commands after a failed one until the log records the failure. Until then a new leader
+ * may still apply the command, which would change all later results.
  */
 export class HeldResults {
   /** Results and the failed commands that they wait for, in log order. */

@@ -8,7 +8,10 @@ import type { SeatOffer } from "../peers/heartbeat-frame-codec.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import { type Seat, SILENT_BEATS, type Sleeper } from "../peers/pair-heartbeat.ts";
 
-/** A group hibernates after it has been idle this long, or for an election timeout. The reports that follow a command are done by then. */
+/**
+ * A group hibernates after it has been idle this long, or for an election timeout. The reports that follow a command
+ * are done by then.
+ */
 const QUIET_MS = 3_000;
 /** A silent peer wakes the group after three beats, which leaves half of the lease for the group's own heartbeats. */
 const BEATS_PER_TIMEOUT = 6;
@@ -21,8 +24,8 @@ interface Node {
 }
 
 /**
- * Stops the heartbeats and the election timer of a quiet group, and relies on `PairHeartbeat` instead. Raft takes no step meanwhile: the driver wakes this
- * member before it accepts any input, and before it stops.
+ * Stops the heartbeats and the election timer of a quiet group, and relies on `PairHeartbeat` instead. Raft takes no
+ * step meanwhile: the driver wakes this member before it accepts any input, and before it stops.
  */
 export class Hibernation implements Sleeper {
   readonly intervalMs: number;
@@ -45,7 +48,10 @@ export class Hibernation implements Sleeper {
     return this.#seats !== undefined;
   }
 
-  /** Called after each step. A quiet leader starts hibernating right after the last reply to a heartbeat, when its lease is longest. */
+  /**
+   * Called after each step. A quiet leader starts hibernating right after the last reply to a heartbeat, when its lease
+   * is longest.
+   */
   onStep(): void {
     const context = this.#context;
     const { driver, self, incarnation } = this.#node;
@@ -70,7 +76,11 @@ export class Hibernation implements Sleeper {
     this.#hibernate(seats);
   }
 
-  /** The leader asks this member to hibernate. @returns undefined if it declines */
+  /**
+   * The leader asks this member to hibernate.
+   *
+   * @returns undefined if it declines
+   */
   onOffer(connection: MemberConnection, offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined {
     const { driver, self, incarnation } = this.#node;
     const { leader, term, last } = driver.raft;
@@ -81,7 +91,10 @@ export class Hibernation implements Sleeper {
     return this;
   }
 
-  /** Passes the followers' confirmations to Raft. This happens only when the lease is needed, so that a beat costs nothing per group. */
+  /**
+   * Passes the followers' confirmations to Raft. This happens only when the lease is needed, so that a beat costs
+   * nothing per group.
+   */
   renewLease(): void {
     if (this.#seats === undefined) return;
     this.#node.driver.raft.renewLease([...this.#seats.values()].map((seat) => seat.confirmedMs()));
@@ -96,7 +109,8 @@ export class Hibernation implements Sleeper {
     this.#wokenMs = nowMs;
     const silentTicks = new Map<MemberId, number>();
     for (const [member, seat] of seats) {
-      // A member that was paused has not missed more beats than would have woken it, because it counts ticks rather than time.
+      // A member that was paused has not missed more beats than would have woken it, because it counts ticks rather
+      // than time.
       const silentMs = Math.min(nowMs - seat.heardMs(), SILENT_BEATS * this.intervalMs);
       silentTicks.set(member, Math.floor(silentMs / TICK_MS));
       seat.end();

@@ -5,8 +5,9 @@ import { ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION, votersOf } from "../log/entry
 const IDLE_KINDS: ReadonlySet<number> = new Set([ENTRY_NOOP, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION]);
 
 /**
- * Tracks whether a log has more than a single initial member writes automatically: a session, a command or a second voter, committed or not.
- * A used log stays used, because others may know of an entry that was truncated here. A log that starts with a snapshot counts as used.
+ * Tracks whether a log has more than a single initial member writes automatically: a session, a command or a second
+ * voter, committed or not. A used log stays used, because others may know of an entry that was truncated here. A log
+ * that starts with a snapshot counts as used.
  */
 export class LogUse {
   #isUsed = false;

@@ -17,11 +17,12 @@ export interface MachineCheckOptions {
 }
 
 /**
- * Keeps entries and snapshots from other members away from a state machine that they were not recorded for. Only the last record counts, because
- * the group may have been renamed. Applying therefore pauses at a record that does not match, and the replica halts if no matching one follows.
+ * Keeps entries and snapshots from other members away from a state machine that they were not recorded for. Only the
+ * last record counts, because the group may have been renamed. Applying therefore pauses at a record that does not
+ * match, and the replica halts if no matching one follows.
  *
- * A log from 0.3.0 or earlier has commands before its first record. If this build has several codecs, applying pauses there too, until that record
- * names their codec or the log ends without one.
+ * A log from 0.3.0 or earlier has commands before its first record. If this build has several codecs, applying pauses
+ * there too, until that record names their codec or the log ends without one.
  */
 export class MachineCheck {
   readonly #options: MachineCheckOptions;
@@ -48,7 +49,12 @@ export class MachineCheck {
       this.#suspect ??= { resume: this.#options.hold() };
   }
 
-  /** Replaces the state with a snapshot. @param name - the snapshot's name of the state machine @param restore - also resumes applying */
+  /**
+   * Replaces the state with a snapshot.
+   *
+   * @param name - the snapshot's name of the state machine
+   * @param restore - also resumes applying
+   */
   restore(name: string, restore: () => void): void {
     const record = recordInSnapshotName(name);
     this.#suspect = record && this.#isForeign(record) ? { record, resume: () => {} } : undefined;

@@ -5,7 +5,10 @@ import type { MemberFrame } from "../peers/frames.ts";
 import type { RaftNode } from "./raft-node.ts";
 import { UncommittedAtRestart } from "./uncommitted-at-restart.ts";
 
-/** A member that fetches entries stays online while it is behind for less than this, because a distant one learns of entries before it has them. */
+/**
+ * A member that fetches entries stays online while it is behind for less than this, because a distant one learns of
+ * entries before it has them.
+ */
 const BEHIND_MS_MAX = 3_000;
 
 type FetcherView = Pick<LogFetcher, "source" | "isCaughtUp">;
@@ -37,7 +40,10 @@ export class OnlineTracker {
   readonly #context: MemberContext;
   readonly #node: NodeView;
   readonly #fetcher: () => FetcherView;
-  /** Defined while this member is online through its fetcher: the time until which it stays so. Infinite while it has all entries. */
+  /**
+   * Defined while this member is online through its fetcher: the time until which it stays so. Infinite while it has
+   * all entries.
+   */
   #followsUntilMs: number | undefined;
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
@@ -108,7 +114,10 @@ export class OnlineTracker {
     return nowMs < untilMs ? Math.min(untilMs, nowMs + BEHIND_MS_MAX) : undefined;
   }
 
-  /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
+  /**
+   * There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the
+   * incarnation ever did.
+   */
   get #hasServingLeader(): boolean {
     const { leader } = this.#node;
     if (leader === undefined) return false;

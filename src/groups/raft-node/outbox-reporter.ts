@@ -18,7 +18,10 @@ export interface OutboxReporterOptions {
   readonly lastKnown: () => Index;
 }
 
-/** Reports messages that are not being delivered, and calls of `emit` and `setTimer` that did nothing. Only a state machine with an outbox has one. */
+/**
+ * Reports messages that are not being delivered, and calls of `emit` and `setTimer` that did nothing. Only a state
+ * machine with an outbox has one.
+ */
 export class OutboxReporter {
   readonly #options: OutboxReporterOptions;
   /** By queue, the position of a pending message, and since when it has been watched. */
@@ -65,7 +68,11 @@ export class OutboxReporter {
     for (const queue of runtime.emits?.queues ?? []) problems.withdraw("outbox-backlog", queue);
   }
 
-  /** Watches the newest message until it is delivered, so that a slow delivery counts too. @returns how long it has waited */
+  /**
+   * Watches the newest message until it is delivered, so that a slow delivery counts too.
+   *
+   * @returns how long it has waited
+   */
   #watchWaitMs({ queue, messages }: QueueMessages): number {
     const nowMs = this.#options.context.env.clock.monotonicMs();
     const [first, last, watched] = [messages[0], messages.at(-1), this.#watched.get(queue)];

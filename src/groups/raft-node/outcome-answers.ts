@@ -13,7 +13,10 @@ interface Question {
   readonly failed: readonly CommandPlace[];
 }
 
-/** Answers members that ask whether commands took effect here. An answer waits until this member has applied the command. */
+/**
+ * Answers members that ask whether commands took effect here. An answer waits until this member has applied the
+ * command.
+ */
 export class OutcomeAnswers {
   readonly #incarnation: IncarnationId;
   readonly #replica: Replica;
@@ -51,8 +54,8 @@ export class OutcomeAnswers {
   }
 
   /**
-   * Answers if the outcome is known. An effect is reported immediately, even while the state cannot answer queries, because a caller may know of it. Reporting
-   * that there was no effect requires a sound state.
+   * Answers if the outcome is known. An effect is reported immediately, even while the state cannot answer queries,
+   * because a caller may know of it. Reporting that there was no effect requires a sound state.
    *
    * @returns false if the question has to wait
    */

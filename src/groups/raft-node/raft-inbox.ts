@@ -9,7 +9,10 @@ import type { OnlineTracker } from "./online-tracker.ts";
 import type { RaftNode } from "./raft-node.ts";
 import type { RollbackGuard } from "./rollback-guard.ts";
 
-/** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
+/**
+ * The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust
+ * all terms.
+ */
 const TERM_STEP_MAX = 2 ** 20;
 const ELECTION_MESSAGES: ReadonlySet<string> = new Set([
   "pre-vote",
@@ -44,8 +47,9 @@ export class RaftInbox {
   }
 
   /**
-   * When this follower's leader is overdue, on the monotonic clock. `Infinity` if it expects no heartbeats. This is half of the election timeout, because
-   * the follower may have slept through a pause of its process, and then needs the other half to read what has arrived.
+   * When this follower's leader is overdue, on the monotonic clock. `Infinity` if it expects no heartbeats. This is
+   * half of the election timeout, because the follower may have slept through a pause of its process, and then needs
+   * the other half to read what has arrived.
    */
   get leaderOverdueMs(): number {
     const isFollower =
@@ -54,7 +58,8 @@ export class RaftInbox {
   }
 
   onFrame(connection: MemberConnection, frame: MemberFrame & { type: "raft" }): void {
-    // Raft accepts messages from members that its log does not list as voters yet. A member that may not vote must not become the leader that way.
+    // Raft accepts messages from members that its log does not list as voters yet. A member that may not vote must not
+    // become the leader that way.
     if (this.#context.roles.refuses("vote", connection.peer) && !this.#node.voters.includes(connection.member)) return;
     this.#parts.online.onRaftFrame(frame);
     for (const message of frame.messages) {
@@ -75,7 +80,10 @@ export class RaftInbox {
     }
   }
 
-  /** Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign of life. */
+  /**
+   * Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign
+   * of life.
+   */
   countPartialFrameAsHeartbeat(count: number): void {
     this.#ticksUnheard += count;
     if (this.#ticksUnheard < ticks(this.#context.timing.heartbeatIntervalMs)) return;

@@ -39,7 +39,8 @@ interface Replayed {
 }
 
 /**
- * Builds the state from a store that may be written to concurrently. If the store deletes entries that are being read, the replay restarts.
+ * Builds the state from a store that may be written to concurrently. If the store deletes entries that are being read,
+ * the replay restarts.
  *
  * @param range - entries after `upTo` are skipped; the result reaches at least `from`
  * @param known - commands that failed in this log
@@ -76,7 +77,10 @@ export async function replayStore(
   return undefined;
 }
 
-/** @param first - the first command that failed in a replay without a record in the log @throws `machine-failed` */
+/**
+ * @param first - the first command that failed in a replay without a record in the log
+ * @throws `machine-failed`
+ */
 function assertNoneLost(first: FailedCommand | undefined, { entries }: StoreContent): void {
   if (first === undefined || first.index > appliedIn(entries)) return;
   const { position, command, thrown } = first;
@@ -88,7 +92,8 @@ function assertNoneLost(first: FailedCommand | undefined, { entries }: StoreCont
  * Rebuilds the state before the entry in which a command damaged it, from the last snapshot and the log in memory.
  *
  * @param parts.storedFrom - stored snapshots before this index hold a different state
- * @returns undefined if the store produces a different state, for example if a command that took effect in `damaged` now throws
+ * @returns undefined if the store produces a different state, for example if a command that took effect in `damaged`
+ * now throws
  * @throws `machine-failed`; any error of the store
  */
 export async function rebuild(
@@ -103,7 +108,8 @@ export async function rebuild(
     const start = snapshot?.mark.index ?? 0;
     // A new snapshot was stored meanwhile, and the log starts after it.
     if (raft.base.index > start) continue;
-    // The state was copied from another member because the local log produces a different one, and it is not stored yet.
+    // The state was copied from another member because the local log produces a different one, and it is not stored
+    // yet.
     if (start < storedFrom) return undefined;
     const entries = raft.entriesFrom(start + 1, damaged.index, Number.MAX_SAFE_INTEGER);
     const own = failures.copy();
@@ -114,7 +120,8 @@ export async function rebuild(
     const { damage } = replica;
     if (damage === undefined || own.size !== known || failures.isAppliedSeparately(damage))
       return own.size === known && replica.index === damaged.index ? replica : undefined;
-    // `applyBatch` threw for a call that had succeeded in a shared batch. The next attempt applies its commands one by one.
+    // `applyBatch` threw for a call that had succeeded in a shared batch. The next attempt applies its commands one by
+    // one.
     failures.applySeparately(damage);
     load = -1;
   }
@@ -122,9 +129,9 @@ export async function rebuild(
 }
 
 /**
- * Copies a replica's state for a custom sync, and applies the rest of the local log to the copy. After a restart that is everything since the last
- * snapshot, because a member that is far behind never learns that it was committed. Some of it may not be, which is harmless: the copy is only where the
- * session starts.
+ * Copies a replica's state for a custom sync, and applies the rest of the local log to the copy. After a restart that
+ * is everything since the last snapshot, because a member that is far behind never learns that it was committed. Some
+ * of it may not be, which is harmless: the copy is only where the session starts.
  *
  * @param parts.hold - pauses applying, and returns a function that resumes it
  * @throws whatever `snapshot` throws; `machine-failed`; the signal's reason
@@ -167,7 +174,11 @@ export async function copyState(
   return copy.machine;
 }
 
-/** Applies a stored log. @returns the last position, or undefined if an entry is missing or the state is damaged */
+/**
+ * Applies a stored log.
+ *
+ * @returns the last position, or undefined if an entry is missing or the state is damaged
+ */
 async function replay(
   replica: Replica,
   { snapshot, entries }: StoreContent,
@@ -195,8 +206,8 @@ async function replay(
 }
 
 /**
- * Finds the commands that a log records as failed. This runs before the log is applied, because a command whose bug has since been fixed must not take effect
- * on only this member.
+ * Finds the commands that a log records as failed. This runs before the log is applied, because a command whose bug has
+ * since been fixed must not take effect on only this member.
  */
 export function recordedIn(entries: readonly Entry[]): readonly CommandPlace[] {
   return entries.flatMap((entry) => failuresIn(entry));

@@ -10,7 +10,11 @@ import { Snapshots } from "./snapshots.ts";
 const FAILED = mosaikError("storage-failed", "the snapshot is not there any more", { details: { path: "" } });
 const ENTRY: Entry = { index: 16, term: 1, kind: 0, data: new Uint8Array(0) };
 
-/** What the member is told of a snapshot that cannot be saved. @param whileSaving - comes before it fails */
+/**
+ * What the member is told of a snapshot that cannot be saved.
+ *
+ * @param whileSaving - comes before it fails
+ */
 async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<unknown[]> {
   const failures: unknown[] = [];
   const world = new VirtualWorld({ seed: 1 });

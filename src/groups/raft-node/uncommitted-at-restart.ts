@@ -2,8 +2,9 @@ import type { Clock } from "../../env/index.ts";
 import type { Index, RaftMessage, Term } from "../../raft/index.ts";
 
 /**
- * The leader's uncommitted entries at the time when a restarted voter reaches it. A follower may have acknowledged them, so the voter is not online
- * until it has applied them. That wait is bounded, because they may never be committed.
+ * The leader's uncommitted entries at the time when a restarted voter reaches it. A follower may have acknowledged
+ * them, so the voter is not online until it has applied them. That wait is bounded, because they may never be
+ * committed.
  */
 export class UncommittedAtRestart {
   readonly #clock: Clock;

@@ -2,12 +2,16 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import type { RaftNode } from "./raft-node.ts";
 
-/** Members with an earlier version of a database keep writing, so the copy could fail anyway, and the others would have waited for nothing. */
+/**
+ * Members with an earlier version of a database keep writing, so the copy could fail anyway, and the others would have
+ * waited for nothing.
+ */
 const VERSION_MIN = 2;
 
 /**
- * Makes new writes wait on their own nodes while a copy of the `StateFile` is near a limit. The member that needs this reports it in its status, so it
- * ends with that member's connections. The leader repeats it, because an observer is connected to few members.
+ * Makes new writes wait on their own nodes while a copy of the `StateFile` is near a limit. The member that needs this
+ * reports it in its status, so it ends with that member's connections. The leader repeats it, because an observer is
+ * connected to few members.
  */
 export class WriteHold {
   readonly #context: MemberContext;

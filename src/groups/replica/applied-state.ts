@@ -5,7 +5,10 @@ import type { Support } from "../log/version-agreement.ts";
 import type { MachineInstance } from "../machine/runtime.ts";
 import type { MachineFailure } from "./replica.ts";
 
-/** The part of a `Replica` that commands read or change, which it shares with its `CommandRunner`. The replica's getters explain the fields. */
+/**
+ * The part of a `Replica` that commands read or change, which it shares with its `CommandRunner`. The replica's getters
+ * explain the fields.
+ */
 export class AppliedState {
   machine: MachineInstance;
   sessions = new SessionTable();

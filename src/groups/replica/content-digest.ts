@@ -1,5 +1,6 @@
-// A digest of plain data that ignores the order of an object's keys. It is the sum of one hash for each value, which covers the value and its path.
-// The log stores these digests, so a change to any result needs a new format in `log/digest-record.ts`.
+// A digest of plain data that ignores the order of an object's keys. It is the sum of one hash for each value, which
+// covers the value and its path. The log stores these digests, so a change to any result needs a new format in
+// `log/digest-record.ts`.
 import { createHash } from "node:crypto";
 import { itemsOf } from "../machine/plain/plain-chunks.ts";
 import { kindOf } from "../machine/plain/plain-kinds.ts";

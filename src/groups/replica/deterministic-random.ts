@@ -3,8 +3,9 @@ import type { Index } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 
 /**
- * The random numbers of one command, equal on every replica. They come from `sfc32` (Chris Doty-Humphrey, PractRand), seeded by incarnation, index and offset
- * in the entry. The generator is created lazily, because most commands draw no numbers.
+ * The random numbers of one command, equal on every replica. They come from `sfc32` (Chris Doty-Humphrey, PractRand),
+ * seeded by incarnation, index and offset in the entry. The generator is created lazily, because most commands draw no
+ * numbers.
  */
 export function randomOf(incarnation: IncarnationId, index: Index, ordinal: number): () => number {
   let draw: (() => number) | undefined;

@@ -7,12 +7,15 @@ export interface Thrown {
 }
 
 /**
- * How certain it is that a failed command has no effect on any member. `doubtful`: it may have taken effect elsewhere. `certain`: its leader applied it before
- * any other member could. `recorded`: the log records the failure.
+ * How certain it is that a failed command has no effect on any member. `doubtful`: it may have taken effect elsewhere.
+ * `certain`: its leader applied it before any other member could. `recorded`: the log records the failure.
  */
 export type FailureCertainty = "doubtful" | "certain" | "recorded";
 
-/** What this member knows of a failed command. Most commands share one of three such objects, because a client may repeat a bad request thousands of times. */
+/**
+ * What this member knows of a failed command. Most commands share one of three such objects, because a client may
+ * repeat a bad request thousands of times.
+ */
 interface Failure {
   readonly certainty: FailureCertainty;
   /** What the command threw, for its caller on this node. */
@@ -27,8 +30,8 @@ const SHARED_FAILURES: Readonly<Record<FailureCertainty, Failure>> = {
 const CERTAINTIES: readonly FailureCertainty[] = ["doubtful", "certain", "recorded"];
 
 /**
- * The commands in the log that this member knows to have failed, because they threw here, the log records them, or another member reported them. They have no
- * effect, even if the state machine could apply them now.
+ * The commands in the log that this member knows to have failed, because they threw here, the log records them, or
+ * another member reported them. They have no effect, even if the state machine could apply them now.
  * A failure is remembered as long as its entry is in the log.
  */
 export class FailedCommands {
@@ -68,7 +71,9 @@ export class FailedCommands {
     return this.of(place)?.certainty === "recorded";
   }
 
-  /** Records a failure, whether local or reported by another member. This never lowers the certainty of a known failure. */
+  /**
+   * Records a failure, whether local or reported by another member. This never lowers the certainty of a known failure.
+   */
   add(place: CommandPlace, certainty: FailureCertainty, thrown?: Thrown): void {
     const known = this.of(place);
     const rank = Math.max(
@@ -97,8 +102,8 @@ export class FailedCommands {
   }
 
   /**
-   * Called when `applyBatch` threw for the batch that starts at this place. Its commands are then applied one by one, so that those that do not throw take
-   * effect.
+   * Called when `applyBatch` threw for the batch that starts at this place. Its commands are then applied one by one,
+   * so that those that do not throw take effect.
    */
   applySeparately({ index, ordinal }: CommandPlace): void {
     const known = this.#apart.get(index);
@@ -124,8 +129,8 @@ export class FailedCommands {
   }
 
   /**
-   * Called when the state came from another member, with all failures up to this entry recorded. Commands that failed only here have taken effect in
-   * that state.
+   * Called when the state came from another member, with all failures up to this entry recorded. Commands that failed
+   * only here have taken effect in that state.
    */
   onRestored(upTo: Index): void {
     for (const [index, failures] of this.#byEntry) {

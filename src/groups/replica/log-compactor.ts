@@ -19,8 +19,8 @@ export interface LogCompactorOptions {
 }
 
 /**
- * Decides how much of the log before a snapshot is kept: a tail for members that were briefly disconnected, and what followers and transfers still
- * need. A disk that is running short gives up the tail, and a full one everything.
+ * Decides how much of the log before a snapshot is kept: a tail for members that were briefly disconnected, and what
+ * followers and transfers still need. A disk that is running short gives up the tail, and a full one everything.
  */
 export class LogCompactor {
   readonly #options: LogCompactorOptions;
@@ -52,7 +52,10 @@ export class LogCompactor {
     compact(snapshot, upTo);
   }
 
-  /** Compacts the log without a new snapshot: once no member needs the rest, when the disk runs short, or after a start with a longer tail. */
+  /**
+   * Compacts the log without a new snapshot: once no member needs the rest, when the disk runs short, or after a start
+   * with a longer tail.
+   */
   tick(): void {
     const { raft, compact } = this.#options;
     const snapshot = raft.snapshot?.index ?? 0;
@@ -90,7 +93,9 @@ export class LogCompactor {
     return this.#tail.start;
   }
 
-  /** The index after which the log has this much data up to the snapshot, or one interval of entries if that is less. */
+  /**
+   * The index after which the log has this much data up to the snapshot, or one interval of entries if that is less.
+   */
   #startOf(snapshot: Index, bytesMax: number): Index {
     const { raft } = this.#options;
     const earliest = Math.max(raft.base.index, snapshot - this.#schedule.everyEntries);

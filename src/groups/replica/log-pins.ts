@@ -12,9 +12,10 @@ export interface LogPin {
 }
 
 /**
- * Lowers the index up to which the log is compacted to the earliest pin that is within `bytesMax`. That must grow with the snapshot, because a member
- * that receives data faster than the group writes it misses less than the snapshot's size during a download. A pin before the start of the log is useless,
- * so one that was exceeded has no effect afterwards.
+ * Lowers the index up to which the log is compacted to the earliest pin that is within `bytesMax`. That must grow with
+ * the snapshot, because a member that receives data faster than the group writes it misses less than the snapshot's
+ * size during a download. A pin before the start of the log is useless, so one that was exceeded has no effect
+ * afterwards.
  */
 export function applyPins(
   log: Pick<Raft, "base" | "entry">,

@@ -13,7 +13,9 @@ import { NO_MACHINE } from "../machine/unknown-name-errors.ts";
 
 type ReadCommand = MachineRuntime["readCommand"];
 
-/** Tracks the state machine and codec that a replica's log was written with, and compares them with those of this build. */
+/**
+ * Tracks the state machine and codec that a replica's log was written with, and compares them with those of this build.
+ */
 export class RecordedMachine {
   /** The record for this build. */
   readonly own: MachineRecord;
@@ -21,7 +23,10 @@ export class RecordedMachine {
   current: MachineRecord | undefined;
   readonly #names: ReadonlySet<string>;
   readonly #readers: ReadonlyMap<string, ReadCommand>;
-  /** The codec of the commands before the first record. It is assumed to be the oldest one until `foresee` finds that record. */
+  /**
+   * The codec of the commands before the first record. It is assumed to be the oldest one until `foresee` finds that
+   * record.
+   */
   #firstCodec: string;
   #hasForeseen = false;
   /** A command was decoded with `#firstCodec`, so that can no longer be corrected. */
@@ -66,7 +71,11 @@ export class RecordedMachine {
     return this.#readers.get(this.codec);
   }
 
-  /** Looks for the first record in entries that are not applied yet. @throws DecodeError */
+  /**
+   * Looks for the first record in entries that are not applied yet.
+   *
+   * @throws DecodeError
+   */
   foresee(entries: readonly Entry[]): void {
     const first = this.#awaitsFirstRecord ? entries.find(isMachineRecord) : undefined;
     if (first === undefined) return;
@@ -81,14 +90,22 @@ export class RecordedMachine {
     return !wasMisread;
   }
 
-  /** The record that a leader must append, if any. @param last - the last one in its log */
+  /**
+   * The record that a leader must append, if any.
+   *
+   * @param last - the last one in its log
+   */
   next(last: MachineRecord | undefined = this.current): LoggedMachine | undefined {
     if (last === undefined) return this.isMissing ? { ...this.own, codecBefore: this.codec } : undefined;
     if (isSameRecord(last, this.own) || this.mismatchWith(last) !== undefined) return undefined;
     return { ...this.own, codecBefore: last.codec };
   }
 
-  /** How this build differs from what was recorded, and what to do. Undefined if it accepts that. @param codec - undefined if unknown */
+  /**
+   * How this build differs from what was recorded, and what to do. Undefined if it accepts that.
+   *
+   * @param codec - undefined if unknown
+   */
   mismatchWith({ name, codec }: { readonly name: string; readonly codec?: string | undefined }): string | undefined {
     const differences: { readonly theirs: string; readonly ours: string; readonly option: string }[] = [];
     if (!this.#names.has(name)) {

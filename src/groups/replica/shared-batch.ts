@@ -26,9 +26,9 @@ export interface BatchStart {
 }
 
 /**
- * Chooses the calls that share one `applyBatch`, without changing anything. They come from consecutive commands entries of one term. Any other
- * entry ends the batch, because it may change the sessions or the version, or ask for a digest of the state. An entry is never split, so the first
- * one may exceed the limits.
+ * Chooses the calls that share one `applyBatch`, without changing anything. They come from consecutive commands entries
+ * of one term. Any other entry ends the batch, because it may change the sessions or the version, or ask for a digest
+ * of the state. An entry is never split, so the first one may exceed the limits.
  *
  * @returns the calls that the sessions will admit, and the index of the batch's last entry
  */

@@ -1,11 +1,18 @@
 import { LIMITS } from "../../env/index.ts";
 
-/** Joins the small pieces of a snapshot into chunks of about equal size. Pieces are never split, so a chunk may exceed the size by one piece. */
+/**
+ * Joins the small pieces of a snapshot into chunks of about equal size. Pieces are never split, so a chunk may exceed
+ * the size by one piece.
+ */
 export class SnapshotChunker {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 
-  /** Adds a piece. @returns a chunk once there is enough for one */
+  /**
+   * Adds a piece.
+   *
+   * @returns a chunk once there is enough for one
+   */
   add(piece: Uint8Array): Uint8Array | undefined {
     this.#pieces.push(piece);
     this.#bytes += piece.length;

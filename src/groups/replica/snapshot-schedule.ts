@@ -7,9 +7,15 @@ import type { Replica } from "./replica.ts";
 
 /** The default of `snapshotEveryEntries`. */
 const EVERY_ENTRIES = 16_384;
-/** The default for a state with a file, whose copy is expensive. The overhead of so many entries equals the bound in bytes, so that bound comes first. */
+/**
+ * The default for a state with a file, whose copy is expensive. The overhead of so many entries equals the bound in
+ * bytes, so that bound comes first.
+ */
 const FILE_EVERY_ENTRIES = LIMITS.snapshotEveryBytesMax / ENTRY_OVERHEAD_BYTES;
-/** The snapshot of a large state waits until the log has grown by about this share of the last one, so the cost per write does not grow with the state. */
+/**
+ * The snapshot of a large state waits until the log has grown by about this share of the last one, so the cost per
+ * write does not grow with the state.
+ */
 const LOG_SHARE = 0.5;
 /** While entries are applied, the size of the log is checked each time it has grown by this much. */
 const STEP_BYTES = 1024 * 1024;
@@ -17,7 +23,10 @@ const STEP_BYTES = 1024 * 1024;
 const SHORT_LOG_SHARE = 0.25;
 /** The log leaves this much to a file, because it cannot be compacted unless the file can be flushed. */
 const FILE_SPARE_BYTES_MIN = 24 * 1024 * 1024;
-/** Writes wait once the log for a file's copy takes this share of its limit, or of the disk space. The rest is for the log up to the next snapshot. */
+/**
+ * Writes wait once the log for a file's copy takes this share of its limit, or of the disk space. The rest is for the
+ * log up to the next snapshot.
+ */
 const PINNED_SHARE_MAX = 0.75;
 /** The delay before a failed snapshot is repeated. It doubles with each further failure. */
 const RETRY_US = { min: 1_000_000, max: 60_000_000 } as const;
@@ -37,8 +46,9 @@ export interface SnapshotScheduleOptions {
 }
 
 /**
- * Decides how much log there is between snapshots, and before the last one. Regular snapshots depend only on the log and the size of the state, so
- * members usually take the same ones. A member that had to skip one, or whose disk is running short, takes an additional one (`isOverdue`).
+ * Decides how much log there is between snapshots, and before the last one. Regular snapshots depend only on the log
+ * and the size of the state, so members usually take the same ones. A member that had to skip one, or whose disk is
+ * running short, takes an additional one (`isOverdue`).
  */
 export class SnapshotSchedule {
   readonly everyEntries: number;
@@ -58,7 +68,10 @@ export class SnapshotSchedule {
     this.everyEntries = options.everyEntries ?? (options.file === undefined ? EVERY_ENTRIES : FILE_EVERY_ENTRIES);
   }
 
-  /** The data between snapshots. It is a power of two, so members that disagree about the size of the state still have snapshots in common. */
+  /**
+   * The data between snapshots. It is a power of two, so members that disagree about the size of the state still have
+   * snapshots in common.
+   */
   get everyBytes(): number {
     const size = this.#scaleBytes;
     let bytes: number = LIMITS.snapshotEveryBytesMin;
@@ -107,7 +120,8 @@ export class SnapshotSchedule {
   }
 
   /**
-   * Counts an applied entry. The regular counts do not depend on the snapshots that this member takes, so that they match those of the other members.
+   * Counts an applied entry. The regular counts do not depend on the snapshots that this member takes, so that they
+   * match those of the other members.
    *
    * @returns true if a snapshot is due after it
    */
@@ -127,7 +141,11 @@ export class SnapshotSchedule {
     return ++this.#batches % this.#intervalFactor(LIMITS.snapshotEveryBytesMax) === 0 || this.isOverdue;
   }
 
-  /** True if `count` may return true at this index. @param moreBytes - the size of the entries up to it that are not counted yet */
+  /**
+   * True if `count` may return true at this index.
+   *
+   * @param moreBytes - the size of the entries up to it that are not counted yet
+   */
   mayBeDue(index: Index, moreBytes: number): boolean {
     return index % this.everyEntries === 0 || crosses(this.#bytes, this.#bytes + moreBytes, STEP_BYTES);
   }
@@ -154,7 +172,10 @@ export class SnapshotSchedule {
     this.#savingBytes = 0;
   }
 
-  /** The memory of collections also reflects the cost of encoding many small entries. Other state machines have only their last snapshot. */
+  /**
+   * The memory of collections also reflects the cost of encoding many small entries. Other state machines have only
+   * their last snapshot.
+   */
   get #stateBytes(): number {
     return Math.max(this.#options.replica.stateBytes, this.#options.storage.snapshot?.bytes ?? 0);
   }
@@ -172,7 +193,10 @@ export class SnapshotSchedule {
     return index % every === 0 && (index / every) % this.#intervalFactor(every * ENTRY_OVERHEAD_BYTES) === 0;
   }
 
-  /** How many stretches of log of this size lie between snapshots. It is a power of two, so members whose last snapshots differ meet again. */
+  /**
+   * How many stretches of log of this size lie between snapshots. It is a power of two, so members whose last snapshots
+   * differ meet again.
+   */
   #intervalFactor(logBytes: number): number {
     const { everyEntries, storage } = this.#options;
     if (everyEntries !== undefined) return 1;

@@ -360,7 +360,11 @@ describe("taking snapshots", () => {
 });
 
 describe("a snapshot of a plain state", () => {
-  /** Takes a snapshot while a command arrives in every tick, and checks its bytes. @returns the share of the ticks in which commands waited */
+  /**
+   * Takes a snapshot while a command arrives in every tick, and checks its bytes.
+   *
+   * @returns the share of the ticks in which commands waited
+   */
   async function pausedShare(
     onTick: (bench: Bench, tick: number) => void = () => {},
     machine = accounts,

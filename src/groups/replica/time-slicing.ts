@@ -1,6 +1,10 @@
 import { type Env, type Scope, Slices } from "../../env/index.ts";
 
-/** Yields to the event loop between two slices. @returns false if the scope has closed, because closing waits for this work */
+/**
+ * Yields to the event loop between two slices.
+ *
+ * @returns false if the scope has closed, because closing waits for this work
+ */
 export async function nextTurn(scope: Scope, pauseMs = 0): Promise<boolean> {
   await scope.sleep(pauseMs).catch(() => {});
   return !scope.isClosed;
@@ -25,7 +29,11 @@ export class Pause {
     return this.#slices.isOverAfter(1);
   }
 
-  /** Yields to the event loop. @throws the abort reason */
+  /**
+   * Yields to the event loop.
+   *
+   * @throws the abort reason
+   */
   async take(): Promise<void> {
     this.#slices.stop();
     await new Promise<void>((next) => this.#env.after(0, next));
@@ -33,7 +41,11 @@ export class Pause {
     this.#slices.start();
   }
 
-  /** Runs small steps until one reports that no work is left. @throws the abort reason */
+  /**
+   * Runs small steps until one reports that no work is left.
+   *
+   * @throws the abort reason
+   */
   async run(step: () => boolean): Promise<void> {
     this.#throwIfAborted();
     while (!step()) if (this.isDue) await this.take();

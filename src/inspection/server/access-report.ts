@@ -10,7 +10,10 @@ const COMPARED = new Uint8Array(32);
 
 export type SecretsOfEndpoint = Pick<CountingEndpoint, "secrets" | "peersWithoutFirstSecret" | "links">;
 
-/** Linked peers that have not proved the first secret. Inspectors are left out: the end of a rotation need not wait for them. */
+/**
+ * Linked peers that have not proved the first secret. Inspectors are left out: the end of a rotation need not wait for
+ * them.
+ */
 export function peersWithoutFirstSecret({ peersWithoutFirstSecret: all, links }: SecretsOfEndpoint): readonly PeerId[] {
   if (all.length === 0) return all;
   const ofPeers = [...links].filter(({ protocol }) => protocol !== INSPECTION_PROTOCOL);

@@ -18,7 +18,10 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
     describe(joined: JoinedMember): object;
     /** @throws MosaikError */
     checkClient(joined: JoinedMember, knowsEmits: boolean | undefined): void;
-    /** @returns `marks` as a list of pairs, or an `error` @throws MosaikError */
+    /**
+     * @returns `marks` as a list of pairs, or an `error`
+     * @throws MosaikError
+     */
     controlOutbox(
       joined: JoinedMember,
       request: NonNullable<BackupRequest["outbox"]>,
@@ -30,12 +33,15 @@ export interface BackedUpNode extends Omit<ReadableNode, "read"> {
 }
 
 /**
- * Serves the backups of one link, one at a time. The client asks for each chunk, and each time proves what an observer of the group would. So it can
- * renew its tickets during a transfer, and gets nothing more once it has lost its access.
+ * Serves the backups of one link, one at a time. The client asks for each chunk, and each time proves what an observer
+ * of the group would. So it can renew its tickets during a transfer, and gets nothing more once it has lost its access.
  */
 export class BackupSession {
   readonly #node: BackedUpNode;
-  /** The members whose backup this client has fetched to its end, or whose revision it can compare with that of a stored one. */
+  /**
+   * The members whose backup this client has fetched to its end, or whose revision it can compare with that of a stored
+   * one.
+   */
   readonly #fetched = new WeakSet<object>();
   #transfer: BackupTransfer | undefined;
   #isNodeDescribed = false;
@@ -44,7 +50,10 @@ export class BackupSession {
     this.#node = node;
   }
 
-  /** @returns the answer in parts @throws ReadRefusal; the reason of `signal` */
+  /**
+   * @returns the answer in parts
+   * @throws ReadRefusal; the reason of `signal`
+   */
   async answer(inspector: InspectorLink, request: BackupRequest, signal: AbortSignal): Promise<Iterable<Uint8Array>> {
     const { groups } = this.#node;
     // The application may have closed the group and joined it again since the transfer started.

@@ -89,7 +89,11 @@ export async function readFor(
   throw new ReadRefusal(REFUSAL.noCollections, "the group runs a custom state machine, so it has no collections");
 }
 
-/** Finds the group, and checks the proof of its secret, which peers also need to join it. @throws ReadRefusal */
+/**
+ * Finds the group, and checks the proof of its secret, which peers also need to join it.
+ *
+ * @throws ReadRefusal
+ */
 export function findProvedGroup(
   link: InspectorLink["link"],
   { group, proof }: Pick<ReadRequest, "group" | "proof">,
@@ -105,7 +109,11 @@ export function findProvedGroup(
   return joined;
 }
 
-/** Peers need the same tickets for this role. @throws ReadRefusal, which reveals nothing about the rule */
+/**
+ * Peers need the same tickets for this role.
+ *
+ * @throws ReadRefusal, which reveals nothing about the rule
+ */
 export async function checkRole(
   joined: JoinedMember,
   role: Parameters<JoinedMember["decide"]>[1],

@@ -10,13 +10,18 @@ import {
 } from "./answer-collection-read.ts";
 
 export interface RecoverableNode extends Omit<ReadableNode, "read"> {
-  /** Runs a step of `mosaik recover`, and returns its result as plain JSON. @throws MosaikError */
+  /**
+   * Runs a step of `mosaik recover`, and returns its result as plain JSON.
+   *
+   * @throws MosaikError
+   */
   readonly recover: (joined: JoinedMember, step: RecoveryRequest["step"], signal: AbortSignal) => Promise<object>;
 }
 
 /**
- * Plans or runs the recovery of an in-memory member, which has no data directory through which an operator could reach it. The client must satisfy
- * `require.write`, like a node that removes a voter, and `require.vote`, like a node that calls `recover`.
+ * Plans or runs the recovery of an in-memory member, which has no data directory through which an operator could reach
+ * it. The client must satisfy `require.write`, like a node that removes a voter, and `require.vote`, like a node that
+ * calls `recover`.
  *
  * @returns the document
  * @throws ReadRefusal; the reason of `signal`

@@ -31,7 +31,11 @@ export class BackupTransfer {
     this.#timer = scope.every(CHECK_EVERY_MS, () => this.#checkPace());
   }
 
-  /** Returns the next chunk, which may be empty, or the summary after the last one. @throws MosaikError */
+  /**
+   * Returns the next chunk, which may be empty, or the summary after the last one.
+   *
+   * @throws MosaikError
+   */
   async next(): Promise<Step> {
     this.#ended.signal.throwIfAborted();
     this.#idleMs = 0;

@@ -6,7 +6,10 @@ import type { Secret } from "../../identity/index.ts";
 import { exportedForAnyGroup } from "../frames.ts";
 import type { InspectorLink } from "./answer-collection-read.ts";
 
-/** The hidden groups that one answer shows. It is checked again for each question, so a client loses a group with its ticket or its secret. */
+/**
+ * The hidden groups that one answer shows. It is checked again for each question, so a client loses a group with its
+ * ticket or its secret.
+ */
 export type GroupAccess = ReadonlySet<JoinedMember["member"]>;
 
 export const NO_ACCESS: GroupAccess = new Set();
@@ -20,7 +23,10 @@ export async function awaitVerdicts(members: readonly JoinedMember[], { shown }:
   await Promise.all(members.map((joined) => joined.decide(shown, "member")));
 }
 
-/** A group whose rule has not decided stays hidden, because a slow validator must not cost the client the node's whole report. */
+/**
+ * A group whose rule has not decided stays hidden, because a slow validator must not cost the client the node's whole
+ * report.
+ */
 export function accessOf(
   members: readonly JoinedMember[],
   { link, shown }: InspectorLink,

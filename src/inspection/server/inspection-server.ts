@@ -27,9 +27,17 @@ export interface InspectionServerOptions extends InspectorGateOptions {
   readonly documentFor: (question: Question, inspector: InspectorLink) => object | undefined;
   /** Gives the rules of hidden groups a moment to evaluate a client's tickets. */
   readonly awaitVerdicts: (inspector: InspectorLink) => Promise<void>;
-  /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
+  /**
+   * The content of a collection, as JSON in parts.
+   *
+   * @throws ReadRefusal; the reason of `signal`
+   */
   readonly read: (inspector: InspectorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
-  /** Plans or runs a recovery. @throws as `read` */
+  /**
+   * Plans or runs a recovery.
+   *
+   * @throws as `read`
+   */
   readonly recover: (
     inspector: InspectorLink,
     request: RecoveryRequest,
@@ -44,14 +52,18 @@ export interface InspectionServerOptions extends InspectorGateOptions {
 }
 
 const NOTHING = new Uint8Array(0);
-/** The pause after a response is at least this many times as long as the response took, which leaves CPU time for the groups. */
+/**
+ * The pause after a response is at least this many times as long as the response took, which leaves CPU time for the
+ * groups.
+ */
 const PAUSE_FACTOR = 10;
 
 /**
  * Serves inspection clients: processes that proved the network's secret and satisfy its `require`, but are not peers.
  *
- * A link is paused from a request until the end of the pause after its response. So a client has one request in flight, and gets at most ten responses a
- * second, however much it sends. Only the chunks of a backup have no pause, because writes may be waiting for it to end.
+ * A link is paused from a request until the end of the pause after its response. So a client has one request in flight,
+ * and gets at most ten responses a second, however much it sends. Only the chunks of a backup have no pause, because
+ * writes may be waiting for it to end.
  */
 export class InspectionServer {
   readonly #options: InspectionServerOptions;
@@ -134,14 +146,20 @@ class InspectorSession {
   #shown: Credentials;
   /** The rule has admitted the inspector on this link, or there was no rule. */
   #isEvaluated: boolean;
-  /** Tickets arrived after the last request. Further ones are rejected, so the request rate limit also bounds validation work. */
+  /**
+   * Tickets arrived after the last request. Further ones are rejected, so the request rate limit also bounds validation
+   * work.
+   */
   #hasShown = false;
   #idle: Timer | undefined;
   #pause: Timer | undefined;
   /** The inspector has not read the whole answer yet. */
   #isSlow = false;
   #onRead: () => void = () => {};
-  /** Aborts a pending read. A read may wait, so the link is not paused meanwhile: otherwise a disconnect would go unnoticed. */
+  /**
+   * Aborts a pending read. A read may wait, so the link is not paused meanwhile: otherwise a disconnect would go
+   * unnoticed.
+   */
   #reading: AbortController | undefined;
 
   constructor(link: Link, options: InspectionServerOptions, entry: Entry) {
@@ -175,7 +193,11 @@ class InspectorSession {
     this.#authorizeInspector(() => this.#entry.onActive());
   }
 
-  /** Circuits are not questions: a client needs many concurrently, and the relay has its own limits for them. @throws DecodeError */
+  /**
+   * Circuits are not questions: a client needs many concurrently, and the relay has its own limits for them.
+   *
+   * @throws DecodeError
+   */
   #onCircuitRequest(target: PeerId): void {
     if (!this.#isEvaluated) throw new DecodeError("received a request for a circuit before admission");
     if (!this.#entry.gate.lets(this.#link)) return;
@@ -249,7 +271,11 @@ class InspectorSession {
     this.#throttle(clock.monotonicUs() - sinceUs);
   }
 
-  /** Reads no question for a while. @param busyUs - how long the node worked for the last answer */
+  /**
+   * Reads no question for a while.
+   *
+   * @param busyUs - how long the node worked for the last answer
+   */
   #throttle(busyUs: number): void {
     this.#link.pause();
     const ms = Math.max(LIMITS.inspectorIntervalMs, (PAUSE_FACTOR * busyUs) / 1_000);
@@ -298,7 +324,11 @@ class InspectorSession {
     });
   }
 
-  /** Resolves in a later event-loop tick, once the link has drained. @throws the reason of `signal` */
+  /**
+   * Resolves in a later event-loop tick, once the link has drained.
+   *
+   * @throws the reason of `signal`
+   */
   async #untilLinkDrained(signal: AbortSignal): Promise<void> {
     await this.#options.scope.sleep(0, signal);
     if (!this.#isSlow) return;

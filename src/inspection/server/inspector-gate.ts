@@ -7,7 +7,10 @@ import type { ShownTickets } from "../frames.ts";
 /** Who may inspect a node. `network.update` can change this, so it is read for each link and each request. */
 export interface InspectorPolicy {
   readonly admission: Pick<NetworkGate, "isRequired" | "admits" | "decide">;
-  /** True if a secret or a ticket is required. Tags and `where` do not count, because a client can claim anything about itself. */
+  /**
+   * True if a secret or a ticket is required. Tags and `where` do not count, because a client can claim anything about
+   * itself.
+   */
   readonly needsProof: () => boolean;
 }
 
@@ -19,7 +22,9 @@ export interface InspectorGateOptions extends InspectorPolicy {
 
 /** A client has a new id on each start, so it cannot retry to collect a late verdict. It waits this long instead. */
 const UNDECIDED = { waitsMs: 3_000, againMs: 250 };
-/** The limit on links awaiting admission. The oldest is evicted, so idle unauthenticated peers cannot lock others out. */
+/**
+ * The limit on links awaiting admission. The oldest is evicted, so idle unauthenticated peers cannot lock others out.
+ */
 export const WAITING_MAX = 64;
 /** An inspector that is sent away gets this long to read the reason. */
 const GOODBYE_MS = 500;

@@ -100,7 +100,10 @@ function answerOn(
   }
 }
 
-/** The node's internal state. For a group with its own secret or `require`, clients see no more than in a report without access to it. */
+/**
+ * The node's internal state. For a group with its own secret or `require`, clients see no more than in a report without
+ * access to it.
+ */
 function inspectionOf(node: Answering): object {
   const inner = node.inspect();
   const hidden = new Map<unknown, object>(
@@ -109,7 +112,10 @@ function inspectionOf(node: Answering): object {
   return { ...inner, groups: inner.groups.map((group) => hidden.get(Reflect.get(group, "id")) ?? group) };
 }
 
-/** The node's metrics. A group with its own secret or `require` is labeled with its short id. So is one that has ended, which may have had them. */
+/**
+ * The node's metrics. A group with its own secret or `require` is labeled with its short id. So is one that has ended,
+ * which may have had them.
+ */
 function metricsOf(node: Answering): string {
   const shown = shownNames(node, NO_ACCESS);
   const { network } = node.directory.self;

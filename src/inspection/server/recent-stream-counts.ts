@@ -32,7 +32,9 @@ const STREAMS_MAX = 64;
 const PEERS_MAX = 32;
 const NONE: Counts = { items: 0, missed: 0 };
 
-/** Tracks how many values each consumer received in the last half minute, so that a report shows which one is slow now. */
+/**
+ * Tracks how many values each consumer received in the last half minute, so that a report shows which one is slow now.
+ */
 export class RecentStreamCounts {
   /** Counts by stream and peer, the oldest note first. */
   readonly #notes: ReadonlyMap<string, Counts>[] = [];

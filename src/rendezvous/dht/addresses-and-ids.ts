@@ -47,14 +47,18 @@ const CLIENT_MARK = Buffer.from("mosk");
 const MARK_AT = NODE_ID_BYTES - CLIENT_MARK.length;
 
 /**
- * A random node id whose last bytes depend on its first. libtorrent adds every node that stores a value to its routing table, even a read-only one.
- * Clients never answer, so they must recognize each other, or a small DHT would look mostly unresponsive.
+ * A random node id whose last bytes depend on its first. libtorrent adds every node that stores a value to its routing
+ * table, even a read-only one. Clients never answer, so they must recognize each other, or a small DHT would look
+ * mostly unresponsive.
  */
 export function newClientId(random: Random): Uint8Array {
   return withClientMark(random.bytes(MARK_AT));
 }
 
-/** Derives the first 21 bits of a client id from the external address and the id's last byte (BEP 42). The mark leaves that byte unchanged. */
+/**
+ * Derives the first 21 bits of a client id from the external address and the id's last byte (BEP 42). The mark leaves
+ * that byte unchanged.
+ */
 export function clientIdAt(id: Uint8Array, host: string): Uint8Array {
   const input = Buffer.from(host.split(".").map(Number));
   input.writeInt32BE((input.readInt32BE() & 0x030f3fff) | ((id.at(-1) ?? 0) << 29));

@@ -31,8 +31,8 @@ function encodeText(value: Encodable): string {
 }
 
 /**
- * Decodes exactly one value, in linear time. The `bencode` package is no option for untrusted input: version 4.0.1 accepts negative lengths, so
- * the five bytes `l-3:e` make it allocate until the process dies.
+ * Decodes exactly one value, in linear time. The `bencode` package is no option for untrusted input: version 4.0.1
+ * accepts negative lengths, so the five bytes `l-3:e` make it allocate until the process dies.
  *
  * @throws DecodeError
  */

@@ -18,7 +18,9 @@ const ROUTERS_MAX = 32;
 
 /** The way into the DHT. */
 export interface DhtEntrance {
-  /** Where lookups start: the nodes that the routers returned, and the configured routers, which may store items too. */
+  /**
+   * Where lookups start: the nodes that the routers returned, and the configured routers, which may store items too.
+   */
   readonly contacts: readonly Contact[];
   /** The configured routers. */
   readonly routers: readonly Contact[];
@@ -88,8 +90,9 @@ export async function enter(
 }
 
 /**
- * Whether only one port of this host counts, so that one host cannot pose as many nodes, and a reply cannot aim many packets at one victim.
- * `routerHosts` are exempt: one of them may run a whole private DHT, and clients that each chose one of its ports would not see each other.
+ * Whether only one port of this host counts, so that one host cannot pose as many nodes, and a reply cannot aim many
+ * packets at one victim. `routerHosts` are exempt: one of them may run a whole private DHT, and clients that each chose
+ * one of its ports would not see each other.
  */
 export function countsOnce(contact: HostAndPort, { routerHosts }: Pick<DhtEntrance, "routerHosts">): boolean {
   return rangeOf(contact) === "public" && !routerHosts.has(contact.host);

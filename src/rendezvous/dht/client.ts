@@ -11,13 +11,21 @@ import { type Priority, TrafficBudget } from "./traffic-budget.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. A node that keeps running can wait for its traffic budget. */
 const WITHDRAW_MS = { immediate: 500, urgent: 30_000 };
-/** A configured router may lead into the public DHT. There hardly any node holds two slots, so the 8 slots have about 64 holders. */
+/**
+ * A configured router may lead into the public DHT. There hardly any node holds two slots, so the 8 slots have about 64
+ * holders.
+ */
 const PRIVATE_HOLDERS_MAX = 48;
 /** Somebody waits for a command, which usually reads only once. */
 const READER_SHARES = 2;
-/** The time from a write to the read that checks it. A write that takes less time cannot replace a record that has passed this check. */
+/**
+ * The time from a write to the read that checks it. A write that takes less time cannot replace a record that has
+ * passed this check.
+ */
 export const READ_BACK_MS = 5_000;
-/** Of the closest nodes of all slots together, this share must answer. Even a healthy public DHT has many dead contacts. */
+/**
+ * Of the closest nodes of all slots together, this share must answer. Even a healthy public DHT has many dead contacts.
+ */
 const ANSWERING_SHARE_MIN = { private: 0.5, public: 0.4 };
 
 const budgets = new WeakMap<object, TrafficBudget>();
@@ -45,7 +53,10 @@ type PutOutcome = "skipped" | "timely" | "late";
 
 export interface SlotWrite {
   readonly entry: SlotEntry;
-  /** Resolves when the holders have answered or timed out. `mayBeLate`: it may have replaced a record that another node had already read back. */
+  /**
+   * Resolves when the holders have answered or timed out. `mayBeLate`: it may have replaced a record that another node
+   * had already read back.
+   */
   readonly sent: Promise<{ readonly mayBeLate: boolean }>;
 }
 
@@ -59,7 +70,10 @@ export class DhtClient {
   #entrance: DhtEntrance | undefined;
   /** A read was incomplete, so the fastest router may not be enough. */
   #hasFailed = false;
-  /** The holders of all slots in the last read. A lookup that ran out of live contacts continues with them the next time. */
+  /**
+   * The holders of all slots in the last read. A lookup that ran out of live contacts continues with them the next
+   * time.
+   */
   #responsive: readonly Holder[] = [];
   #routers: readonly Contact[] = [];
   /** The DHT is so small that a restart can lose all copies of a record. False until it has answered. */
@@ -84,7 +98,11 @@ export class DhtClient {
     return this.#routers.some((router) => addressOf(router) === addressOf(contact));
   }
 
-  /** Looks up all slots. @param onEntry - called as soon as a new record arrives */
+  /**
+   * Looks up all slots.
+   *
+   * @param onEntry - called as soon as a new record arrives
+   */
   async read(signal: AbortSignal, onEntry: () => void): Promise<Read> {
     const queries = this.#queries;
     try {
@@ -128,7 +146,10 @@ export class DhtClient {
     return { slots, problem };
   }
 
-  /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
+  /**
+   * Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also
+   * acknowledge writes that they ignore.
+   */
   write({ slot, holders, quorum }: SlotRead, record: DhtRecord): SlotWrite {
     const sequence = this.#slots.nextSequence(slot);
     const { entry, outcomes } = this.#putIfUnchanged(slot, sequence, record, holders, sequence, "urgent");
@@ -140,8 +161,9 @@ export class DhtClient {
   }
 
   /**
-   * Writes this node's record again if a holder has lost it. A node that displaces the record uses a higher sequence number, so any other record
-   * there is from a node that found the slot empty. That node sees this record when it reads its own back.
+   * Writes this node's record again if a holder has lost it. A node that displaces the record uses a higher sequence
+   * number, so any other record there is from a node that found the slot empty. That node sees this record when it
+   * reads its own back.
    */
   async restore(own: SlotEntry, holder: Contact): Promise<"stored" | "restored" | "taken" | "silent"> {
     const { slot, sequence, record } = own;
@@ -164,7 +186,10 @@ export class DhtClient {
     return "restored";
   }
 
-  /** Ends all lookups, and replaces this node's entry with `record`, except on holders where another node has taken the slot. */
+  /**
+   * Ends all lookups, and replaces this node's entry with `record`, except on holders where another node has taken the
+   * slot.
+   */
   async withdraw(
     own: SlotEntry,
     holders: readonly Holder[],
@@ -189,9 +214,11 @@ export class DhtClient {
   }
 
   /**
-   * Takes the place of compare-and-swap: it reads each holder again, and writes to it unless another node has written there.
+   * Takes the place of compare-and-swap: it reads each holder again, and writes to it unless another node has written
+   * there.
    *
-   * @param takenFrom - another node's item with this or a higher sequence number stays, even if the last lookup has seen it
+   * @param takenFrom - another node's item with this or a higher sequence number stays, even if the last lookup has
+   * seen it
    */
   #putIfUnchanged(
     slot: number,

@@ -4,12 +4,18 @@ import { countsOnce, type DhtEntrance, usableContacts } from "./bootstrap-router
 import type { Item } from "./messages.ts";
 import type { Queries, QueryOutcome } from "./queries.ts";
 
-/** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
+/**
+ * An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has
+ * in flight.
+ */
 const CLOSEST = 8;
 const QUERIES_MAX = 128;
 /** In a small DHT all lookups ask the same nodes, so they wait for the traffic budget. */
 const DURATION_MAX_MS = { public: 30_000, private: 180_000 };
-/** Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are unresponsive. */
+/**
+ * Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are
+ * unresponsive.
+ */
 const UNRESPONSIVE_MAX = 2 * CLOSEST;
 /** Nodes that timed out or store no items are skipped for this long. */
 const SKIP_MS = 5 * 60_000;
@@ -53,7 +59,10 @@ type Failure = "timeout" | "useless";
 /** By address. */
 type Skipped = ReadonlyMap<string, { readonly state: Failure; readonly untilMs: number }>;
 
-/** The nodes around one target. Each lookup starts at the closest nodes of the previous one, so it usually takes 8 queries. */
+/**
+ * The nodes around one target. Each lookup starts at the closest nodes of the previous one, so it usually takes 8
+ * queries.
+ */
 export class Neighborhood {
   readonly #target: Uint8Array;
   #closest: readonly Contact[] = [];
@@ -182,14 +191,19 @@ class Lookup {
     );
   }
 
-  /** Some nodes invent contacts. So a contact is no sign of a failing DHT if only one node has named it, and none of that node's contacts answered. */
+  /**
+   * Some nodes invent contacts. So a contact is no sign of a failing DHT if only one node has named it, and none of
+   * that node's contacts answered.
+   */
   #fakeContacts(): ReadonlySet<Candidate> {
     const lists = [...this.#candidates.values()].map(({ named }) => named).filter((named) => named.length > 0);
     const dead = lists.filter((named) => named.every(({ state }) => state === "timeout" || state === "new"));
     return new Set(dead.flat().filter((one) => lists.filter((named) => named.includes(one)).length === 1));
   }
 
-  /** With fewer than 8 holders the lookup has tried every node that it knows, and needs answers from a majority of them. */
+  /**
+   * With fewer than 8 holders the lookup has tried every node that it knows, and needs answers from a majority of them.
+   */
   #buildResult(hasConverged: boolean): LookupResult {
     const holders: Holder[] = [];
     const timeouts: Candidate[] = [];

@@ -56,7 +56,10 @@ export function signedBytesOf({ sequence, value }: Item): Uint8Array {
   return bencode({ seq: sequence, v: value }).subarray(1, -1);
 }
 
-/** `ro` marks the sender as read-only (BEP 43), so that other nodes do not query it. A `put` has no `cas`, which freezes the item on some nodes. */
+/**
+ * `ro` marks the sender as read-only (BEP 43), so that other nodes do not query it. A `put` has no `cas`, which freezes
+ * the item on some nodes.
+ */
 export function encodeQuery(query: DhtQuery, id: Uint8Array, transaction: Uint8Array): Uint8Array {
   const envelope = { q: query.method, ro: 1, t: transaction, y: "q" };
   if (query.method !== "put") return bencode({ ...envelope, a: { id, target: query.target } });
@@ -65,7 +68,11 @@ export function encodeQuery(query: DhtQuery, id: Uint8Array, transaction: Uint8A
   return bencode({ ...envelope, a: { ...fields, id, token } });
 }
 
-/** Decodes a reply or an error (BEP 5). Unusable optional fields count as missing. @throws DecodeError for any other packet */
+/**
+ * Decodes a reply or an error (BEP 5). Unusable optional fields count as missing.
+ *
+ * @throws DecodeError for any other packet
+ */
 export function decodeResponse(packet: Uint8Array): Response {
   if (packet.length > PACKET_BYTES_MAX) throw new DecodeError(`a DHT packet has ${packet.length} bytes`);
   const message = bdecode(packet);

@@ -30,7 +30,10 @@ interface Pending extends BudgetRequest {
   fallback?: { readonly transaction: Uint8Array; reply?: Reply };
 }
 
-/** Sends queries, and matches responses to them. It never answers a packet. Its callers bound the number of queries in flight. */
+/**
+ * Sends queries, and matches responses to them. It never answers a packet. Its callers bound the number of queries in
+ * flight.
+ */
 export class Queries {
   id: Uint8Array;
   /** The last error that a DHT node or the system returned for a read and for a write, until the caller resets it. */
@@ -58,7 +61,11 @@ export class Queries {
     this.#onBug = onBug;
   }
 
-  /** Opens the socket unless it is open. @throws the system's error */
+  /**
+   * Opens the socket unless it is open.
+   *
+   * @throws the system's error
+   */
   async open(): Promise<void> {
     this.#socket ??= await this.#datagrams.open({ onPacket: (packet, from) => this.#onPacket(packet, from) });
     if (this.#isClosed) await this.#socket.close();

@@ -4,7 +4,10 @@ import type { DhtClient } from "./client.ts";
 import type { SlotEntry } from "./slots.ts";
 
 const CHECK_MS = 10_000;
-/** By then running nodes have restored their records: the time between two checks, the wait for the traffic budget, and one repeated packet. */
+/**
+ * By then running nodes have restored their records: the time between two checks, the wait for the traffic budget, and
+ * one repeated packet.
+ */
 export const RESTORE_MS = 22_000;
 /** One copy is enough for a reader to find the record. */
 const WATCHED_MAX = 3;
@@ -15,7 +18,10 @@ interface Watched {
   isSilent: boolean;
 }
 
-/** Restores this node's record on the nodes of a private DHT, which a restart empties. Reading all slots that often would exceed the budget. */
+/**
+ * Restores this node's record on the nodes of a private DHT, which a restart empties. Reading all slots that often
+ * would exceed the budget.
+ */
 export class RecordWatch {
   readonly #scope: Scope;
   readonly #client: DhtClient;
@@ -31,7 +37,11 @@ export class RecordWatch {
     this.#onChange = onChange;
   }
 
-  /** Routers come first, because a new node starts there. One that is down stays, because it may return empty. @param holders - they have `entry` */
+  /**
+   * Routers come first, because a new node starts there. One that is down stays, because it may return empty.
+   *
+   * @param holders - they have `entry`
+   */
   watch(entry: SlotEntry, holders: readonly Contact[]): void {
     const before = new Map(this.#watched.map((one) => [addressOf(one.contact), one]));
     const current = holders.map(
@@ -47,7 +57,10 @@ export class RecordWatch {
     });
   }
 
-  /** Follows a renewal. After a move to a different slot, the previous record is watched until the new one has been read back. */
+  /**
+   * Follows a renewal. After a move to a different slot, the previous record is watched until the new one has been read
+   * back.
+   */
   onWrite(entry: SlotEntry): void {
     if (entry.slot === this.#entry?.slot) this.#entry = entry;
   }

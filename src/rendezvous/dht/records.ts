@@ -41,7 +41,12 @@ export function encodeRecord({ peer, version, wallMs, isRelay, isWithdrawn, addr
   return writer.finish();
 }
 
-/** Since 0.3.0. Skips unknown flags, unknown kinds of addresses and trailing fields. Any other change needs new slot keys. @throws DecodeError */
+/**
+ * Since 0.3.0. Skips unknown flags, unknown kinds of addresses and trailing fields. Any other change needs new slot
+ * keys.
+ *
+ * @throws DecodeError
+ */
 export function decodeRecord(bytes: Uint8Array): DhtRecord {
   const reader = new ByteReader(bytes);
   const peer = reader.id() as PeerId;
@@ -55,7 +60,10 @@ export function decodeRecord(bytes: Uint8Array): DhtRecord {
   return { peer, version, wallMs, isRelay, isWithdrawn, addresses };
 }
 
-/** The keys of one slot. The DHT checks the signature, so only the network's nodes can write. The cipher hides the record from the DHT. */
+/**
+ * The keys of one slot. The DHT checks the signature, so only the network's nodes can write. The cipher hides the
+ * record from the DHT.
+ */
 export class SlotKeys {
   readonly target: Uint8Array;
   readonly #signer: Identity;
@@ -76,7 +84,8 @@ export class SlotKeys {
   }
 
   /**
-   * The cipher's tag covers the slot, the sequence number and the record, so readers need not verify the much slower signature.
+   * The cipher's tag covers the slot, the sequence number and the record, so readers need not verify the much slower
+   * signature.
    *
    * @returns undefined unless a node of this network wrote the item
    */

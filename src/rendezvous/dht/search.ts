@@ -12,14 +12,18 @@ const RENEW_MS = 3 * 60_000;
 /** By then a node whose record was overwritten has noticed it, and has written a new one. */
 const REPAIR_MS = RENEW_MS + 60_000;
 /**
- * The least time between two reads: a twelfth of the time since the records last changed, within these bounds. Reading less often delays no node
- * that can dial this one, and no other node forms a group meanwhile, because it sees this node's record.
+ * The least time between two reads: a twelfth of the time since the records last changed, within these bounds. Reading
+ * less often delays no node that can dial this one, and no other node forms a group meanwhile, because it sees this
+ * node's record.
  */
 const READ_MS = { min: 5_000, max: 60_000, quietShare: 12 };
 const RETRY_MS = { firstMs: 2_000, maxMs: 60_000 };
 /** A private DHT that is down may return empty at a new address, and must have the record again within `RESTORE_MS`. */
 const OUTAGE_RETRY_MS = { firstMs: 2_000, maxMs: 5_000 };
-/** A displaced node waits this long before it displaces another, because nodes that cannot reach each other would never stop. */
+/**
+ * A displaced node waits this long before it displaces another, because nodes that cannot reach each other would never
+ * stop.
+ */
 const DISPLACE_PAUSE_MS = 60_000;
 const LOST_WRITES_MAX = 3;
 const FOUND_PEERS_MAX = 16;
@@ -42,8 +46,9 @@ export interface ListedRecord extends Pick<DhtRecord, "peer" | "addresses"> {
 /**
  * Runs rounds, one at a time: read all slots, then write this node's record if that is due.
  *
- * A node settles only if a complete read that started after its write shows its own record and no other. Of two nodes, the one that wrote later
- * therefore sees the other, unless it has overwritten the other's record. Only a late write can do that unnoticed, so its writer waits.
+ * A node settles only if a complete read that started after its write shows its own record and no other. Of two nodes,
+ * the one that wrote later therefore sees the other, unless it has overwritten the other's record. Only a late write
+ * can do that unnoticed, so its writer waits.
  */
 export class DhtSearch implements Search {
   found: readonly FoundAddress[] = [];
@@ -143,7 +148,10 @@ export class DhtSearch implements Search {
     this.#reportFoundNodes();
   }
 
-  /** This node's record shows how long the DHT has kept its data, so the wait starts again whenever the record was missing. */
+  /**
+   * This node's record shows how long the DHT has kept its data, so the wait starts again whenever the record was
+   * missing.
+   */
   #waitForRestores(): void {
     this.#isConfirmed = false;
     this.#restoredMs = this.#nowMs() + RESTORE_MS;
@@ -211,7 +219,8 @@ export class DhtSearch implements Search {
     if (claim.isNew) this.#lostWrites = isStored || isTaken ? 0 : this.#lostWrites + 1;
     claim.isNew = false;
     claim.holders = own.holders;
-    // A replay can bring back a newer record from a previous process with this id, which would hide the current one from readers.
+    // A replay can bring back a newer record from a previous process with this id, which would hide the current one
+    // from readers.
     const isNewest = isSameItem(entry, this.#slots.newest().get(entry.record.peer));
     if (!isStored || !isNewest || isTaken) return undefined;
     this.#heldMs = this.#nowMs();
@@ -220,7 +229,11 @@ export class DhtSearch implements Search {
     return own;
   }
 
-  /** Renews the record or takes a slot. @returns undefined if nothing was written */
+  /**
+   * Renews the record or takes a slot.
+   *
+   * @returns undefined if nothing was written
+   */
   #writeOwnRecord(self: Announcement, read: Read, held: SlotRead | undefined): SlotWrite["sent"] | undefined {
     const previous = this.#claim?.entry;
     if (held !== undefined && previous !== undefined && !this.#isOwnRecordOutdated(previous, self)) return undefined;

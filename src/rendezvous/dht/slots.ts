@@ -6,7 +6,10 @@ import type { DhtRecord } from "./records.ts";
 
 /** Records are renewed every 3 minutes, so clocks may differ by 6 minutes before a live record looks expired. */
 const EXPIRY_MS = 10 * 60_000;
-/** A record that looks expired is still dialed for this long after it was first read, in case its writer's clock is far behind. */
+/**
+ * A record that looks expired is still dialed for this long after it was first read, in case its writer's clock is far
+ * behind.
+ */
 const TRIAL_MS = 60_000;
 /** A slot has several values after a collision or a replay. Those with the highest sequence numbers are kept. */
 const ENTRIES_PER_SLOT_MAX = 4;
@@ -46,7 +49,10 @@ export class SlotTable {
     return entry;
   }
 
-  /** Forgets the entries that a complete lookup shows to be overwritten. One that is merely missing stays, because the DHT may have lost it. */
+  /**
+   * Forgets the entries that a complete lookup shows to be overwritten. One that is merely missing stays, because the
+   * DHT may have lost it.
+   */
   prune(slot: number, returned: ReadonlySet<SlotEntry>): void {
     const highest = Math.max(0, ...[...returned].map(({ sequence }) => sequence));
     const entries = this.#entries[slot] ?? [];
@@ -91,8 +97,9 @@ export class SlotTable {
   }
 
   /**
-   * Chooses where to write: the slot of this node's previous record, else a random free one. If there is none, it displaces a node that does not
-   * answer, and a relay last. A relay displaces any node that is not a relay, so that nodes behind NAT cannot fill all slots.
+   * Chooses where to write: the slot of this node's previous record, else a random free one. If there is none, it
+   * displaces a node that does not answer, and a relay last. A relay displaces any node that is not a relay, so that
+   * nodes behind NAT cannot fill all slots.
    */
   choose(
     { id, isRelay }: Pick<Announcement, "id" | "isRelay">,

@@ -1,6 +1,9 @@
 import type { Env, Random, Timer } from "../../env/index.ts";
 
-/** libtorrent bans an address at 50 packets in 10 s, and newer versions at 8,192 bytes of replies. Four nodes behind one NAT share that. */
+/**
+ * libtorrent bans an address at 50 packets in 10 s, and newer versions at 8,192 bytes of replies. Four nodes behind one
+ * NAT share that.
+ */
 const WINDOW_MS = 10_000;
 const SHARE = { packets: 10, urgentPackets: 11, bytes: 1_950 };
 /** A query in flight may still be repeated. */
@@ -11,7 +14,9 @@ const REPLY_BYTES = { first: 600, record: 300 };
 const SPACING_MS = 10;
 const BURST = 64;
 
-/** `urgent` queries overtake the others. `immediate` ones count, but never wait: the share leaves room for one `put`. */
+/**
+ * `urgent` queries overtake the others. `immediate` ones count, but never wait: the share leaves room for one `put`.
+ */
 export type Priority = "normal" | "urgent" | "immediate";
 
 export interface BudgetRequest {
@@ -124,8 +129,8 @@ function start({ waiting, inFlight }: Destination, request: BudgetRequest): void
 }
 
 /**
- * Urgent requests come first, but each window has room for a normal one, so that reads always end. The order is random, because all lookups start
- * at the same nodes, and the last lookup would otherwise wait at each of them.
+ * Urgent requests come first, but each window has room for a normal one, so that reads always end. The order is random,
+ * because all lookups start at the same nodes, and the last lookup would otherwise wait at each of them.
  */
 function nextOf({ waiting, inFlight, spent }: Destination, random: Random): BudgetRequest | undefined {
   const isReadDue =

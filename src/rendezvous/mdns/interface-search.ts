@@ -11,18 +11,27 @@ import { decodePacket, encodeQuery, isSameName } from "./packets.ts";
 import { type Instance, type ServiceRecords, TTL_SECONDS } from "./records.ts";
 import { GROUP, Responder, spreadMs } from "./responder.ts";
 
-/** Multicast loses packets, so a new socket announces this often, and a search is settled after this many unanswered queries in a row. */
+/**
+ * Multicast loses packets, so a new socket announces this often, and a search is settled after this many unanswered
+ * queries in a row.
+ */
 const START = { rounds: 3, gapMs: 1_000 };
 /** With this many known nodes, one lost packet no longer matters, and each query causes many responses. */
 export const MANY_NODES = 8;
-/** A later query waits this long after any node's last one, for each known node. So all nodes together send about one response per second. */
+/**
+ * A later query waits this long after any node's last one, for each known node. So all nodes together send about one
+ * response per second.
+ */
 const QUERY_GAP_MS = { perNode: 1_000, max: 100_000 };
 /**
- * The gap between two queries doubles (RFC 6762, section 5.2). It stops well below the hour that the RFC suggests, because only a query ends a
- * partition, and records last two minutes.
+ * The gap between two queries doubles (RFC 6762, section 5.2). It stops well below the hour that the RFC suggests,
+ * because only a query ends a partition, and records last two minutes.
  */
 const BACKOFF_MAX_MS = 64_000;
-/** For this long after its start, a node that hears others does not back off, because it may be waiting for them to stop. */
+/**
+ * For this long after its start, a node that hears others does not back off, because it may be waiting for them to
+ * stop.
+ */
 const EAGER_MS = 60_000;
 const FOLLOW_UPS_MAX = 8;
 
@@ -47,7 +56,9 @@ interface Round {
   error: string | undefined;
 }
 
-/** The socket of one interface. A single socket would use only the interface of the default route, if the host has one. */
+/**
+ * The socket of one interface. A single socket would use only the interface of the default route, if the host has one.
+ */
 export class InterfaceSearch {
   readonly #init: InterfaceSearchInit;
   readonly #scope: Scope;
@@ -89,7 +100,10 @@ export class InterfaceSearch {
     return this.#quietRounds >= START.rounds;
   }
 
-  /** Many tunnels and bridges cannot multicast. That is no problem, unless a node has been heard there. A reader uses whatever works. */
+  /**
+   * Many tunnels and bridges cannot multicast. That is no problem, unless a node has been heard there. A reader uses
+   * whatever works.
+   */
   get isIgnored(): boolean {
     const { env, via, own } = this.#init;
     if (this.failure === undefined) return false;
@@ -98,7 +112,10 @@ export class InterfaceSearch {
     return !isLan && env.clock.monotonicMs() - this.#heardMs >= TTL_SECONDS * 1_000;
   }
 
-  /** Opens the socket, or replaces one that does not work. A socket stays bound to an interface that was removed and created again. */
+  /**
+   * Opens the socket, or replaces one that does not work. A socket stays bound to an interface that was removed and
+   * created again.
+   */
   open(): void {
     if (this.#isAsking || (this.#socket !== undefined && this.failure === undefined)) return;
     const { env, datagrams, via, onBug } = this.#init;
@@ -150,7 +167,10 @@ export class InterfaceSearch {
     this.#scope.after(delayMs, () => this.#sendQuery());
   }
 
-  /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
+  /**
+   * Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to
+   * respond.
+   */
   #sendQuery(): void {
     const round: Round = { hasReturned: false, isAnswered: false, followUps: 0, error: undefined };
     this.#round = round;
@@ -214,8 +234,9 @@ export class InterfaceSearch {
   #onPacket(bytes: Uint8Array, from: HostAndPort): void {
     const { env, via, service, own, isInAnySubnet, isOwnAddress } = this.#init;
     const isNear = isInSubnet(from.host, via);
-    // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a point-to-point link.
-    // Such a sender gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
+    // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a
+    // point-to-point link. Such a sender gets no unicast response, because it may also be beyond the link (RFC 6762,
+    // section 11).
     if (!isNear && (from.port !== GROUP.port || isLoopback(via.address) || isInAnySubnet(from.host))) return;
     const packet = decodePacket(bytes);
     if (packet === undefined) return;

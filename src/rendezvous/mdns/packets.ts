@@ -30,8 +30,8 @@ const DECODERS = dnsPacket as unknown as { readonly question: Decoder<Question>;
 /**
  * Decodes a packet from any host. Returns undefined if it is malformed, or one that multicast DNS must ignore.
  *
- * `dns-packet` trusts counts and lengths, and follows chains of compression pointers of any length. So this function finds the
- * boundaries itself, and passes on only questions and records that are cheap to decode.
+ * `dns-packet` trusts counts and lengths, and follows chains of compression pointers of any length. So this function
+ * finds the boundaries itself, and passes on only questions and records that are cheap to decode.
  */
 export function decodePacket(given: Uint8Array): MdnsPacket | undefined {
   if (given.length < HEADER_BYTES || given.length > PACKET_BYTES_MAX) return undefined;
@@ -101,7 +101,10 @@ function isShortName(bytes: Buffer, start: number): boolean {
   return false;
 }
 
-/** @param bytes - end with the record @param fields - the offset after its name */
+/**
+ * @param bytes - end with the record
+ * @param fields - the offset after its name
+ */
 function isWantedRecord(bytes: Buffer, fields: number): boolean {
   const data = fields + 10;
   switch (bytes.readUInt16BE(fields)) {

@@ -8,7 +8,10 @@ import { isSameName } from "./packets.ts";
 const SERVICE = "_mosaik._tcp.local";
 /** Browsers ask for this name to list the service types (RFC 6763, section 9). */
 export const SERVICE_TYPES = "_services._dns-sd._udp.local";
-/** The lifetime of every record. RFC 6762 suggests 75 minutes for PTR and TXT, but a node that crashed would be listed for that long. */
+/**
+ * The lifetime of every record. RFC 6762 suggests 75 minutes for PTR and TXT, but a node that crashed would be listed
+ * for that long.
+ */
 export const TTL_SECONDS = 120;
 /** A node sends one instance per packet, and a proxy may combine some. Each costs a keyed hash. */
 const INSTANCES_MAX = 8;
@@ -50,8 +53,8 @@ export class ServiceRecords {
   }
 
   /**
-   * The instances in a response that were announced with this key. Goodbyes are skipped: any host can make one from an announcement,
-   * because the hash does not cover the TTL.
+   * The instances in a response that were announced with this key. Goodbyes are skipped: any host can make one from an
+   * announcement, because the hash does not cover the TTL.
    */
   instancesIn(records: readonly Answer[]): readonly Instance[] {
     const find = (type: Answer["type"], name: string): Answer | undefined =>
@@ -72,8 +75,9 @@ export class ServiceRecords {
   }
 
   /**
-   * Questions for the nodes that a response names without their records. A reflector answers our question from its cache, and forwards it with known
-   * answers, so those nodes do not respond. No cache has their IPv6 address, and they respond to that question with all their records.
+   * Questions for the nodes that a response names without their records. A reflector answers our question from its
+   * cache, and forwards it with known answers, so those nodes do not respond. No cache has their IPv6 address, and they
+   * respond to that question with all their records.
    */
   followUpsTo(records: readonly Answer[]): readonly Question[] {
     if (this.instancesIn(records).length > 0) return [];

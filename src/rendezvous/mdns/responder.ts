@@ -7,7 +7,10 @@ import { SERVICE_TYPES, TTL_SECONDS } from "./records.ts";
 export const GROUP: HostAndPort = { host: "224.0.0.251", port: 5_353 };
 /** The least time between two multicasts of a record (RFC 6762, section 6). */
 const MULTICAST_GAP_MS = 1_000;
-/** Responses to ordinary DNS clients (RFC 6762, section 6.7). They are limited because a forged query directs them at another host. */
+/**
+ * Responses to ordinary DNS clients (RFC 6762, section 6.7). They are limited because a forged query directs them at
+ * another host.
+ */
 const LEGACY = { ttlSeconds: 10, gapMs: 100 };
 
 /** A delay of 20 to 120 ms, so that hosts that react to the same event do not all send at the same time. */
@@ -23,8 +26,8 @@ interface ResponderInit {
 }
 
 /**
- * Publishes one node's records on one interface. All of them travel in one multicast packet, even if a query asks for a unicast
- * response, because only one of the processes that share port 5353 on a host would receive that.
+ * Publishes one node's records on one interface. All of them travel in one multicast packet, even if a query asks for a
+ * unicast response, because only one of the processes that share port 5353 on a host would receive that.
  */
 export class Responder {
   readonly #init: ResponderInit;
@@ -36,7 +39,10 @@ export class Responder {
     this.#init = init;
   }
 
-  /** A call that comes too soon after the last packet is delayed and not dropped, because a node that has just started missed that packet. */
+  /**
+   * A call that comes too soon after the last packet is delayed and not dropped, because a node that has just started
+   * missed that packet.
+   */
   announce(delayMs: number): void {
     const { env, scope, records, send } = this.#init;
     this.#pending ??= scope.after(

@@ -45,7 +45,10 @@ class Lan {
     });
   }
 
-  /** UDP whose sockets on the last interface lose or fail their sends while `faultOf` says so. It gets the socket's number. */
+  /**
+   * UDP whose sockets on the last interface lose or fail their sends while `faultOf` says so. It gets the socket's
+   * number.
+   */
   faulty(interfaces: readonly HostInterface[], faultOf: (socket: number) => Error | "lost" | undefined): Datagrams {
     const working = this.wire.of({ env: this.world.env("faulty"), interfaces: () => interfaces });
     let count = 0;

@@ -13,7 +13,10 @@ import type { SearchOptions } from "../types.ts";
 import { InterfaceSearch, MANY_NODES } from "./interface-search.ts";
 import { type Instance, ServiceRecords, TTL_SECONDS } from "./records.ts";
 
-/** In a large network a new node is reported after 1 to 2 s. Gossip has usually introduced it by then, so not all nodes dial it. */
+/**
+ * In a large network a new node is reported after 1 to 2 s. Gossip has usually introduced it by then, so not all nodes
+ * dial it.
+ */
 const REPORT_DELAY_MS = 1_000;
 const RESOLVE_TIMEOUT_MS = 5_000;
 const CLOSE_WAIT_MS = 500;
@@ -22,7 +25,9 @@ interface Heard extends Instance {
   heardMs: number;
 }
 
-/** Likely LANs come first. Docker takes the addresses of its bridges from 172.17 to 172.31, whatever their names are. */
+/**
+ * Likely LANs come first. Docker takes the addresses of its bridges from 172.17 to 172.31, whatever their names are.
+ */
 function rankOf({ address, isVirtual }: HostInterface): number {
   if (address === "127.0.0.1") return 0;
   return isVirtual === true ? 2 : Number(isInSubnet(address, { address: "172.16.0.0", prefixBits: 12 }));
@@ -76,7 +81,11 @@ export class MdnsSearch implements Rendezvous {
     await tryWithin(this.#options.env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(closed, signal));
   }
 
-  /** A node uses the interfaces on which it listens, and a reader uses all. @returns whether they have changed */
+  /**
+   * A node uses the interfaces on which it listens, and a reader uses all.
+   *
+   * @returns whether they have changed
+   */
   #refreshInterfaces(): boolean {
     const announcement = this.#options.announcement();
     const listening = [...(announcement?.localAddresses ?? []), ...this.#resolved].map(parseAddress);
@@ -191,7 +200,8 @@ export class MdnsSearch implements Rendezvous {
     // Without loopback, `listen` has chosen one interface.
     if (used.some(isLan) || !used.some(({ address }) => isLoopback(address))) return undefined;
     const lan = this.#interfaces.filter(isLan);
-    // The node has chosen loopback over a working LAN, so idle adapters, which macOS and Windows often have, are not the cause.
+    // The node has chosen loopback over a working LAN, so idle adapters, which macOS and Windows often have, are not
+    // the cause.
     if (lan.some(({ address }) => !address.startsWith("169.254."))) return undefined;
     const linkLocal = lan[0]?.address;
     if (linkLocal !== undefined)

@@ -1,4 +1,7 @@
-/** Explains how to get past SQL that old migrations use, and that members reject. The caller adds the hint, because a message is part of an effect. */
+/**
+ * Explains how to get past SQL that old migrations use, and that members reject. The caller adds the hint, because a
+ * message is part of an effect.
+ */
 import type { SqlRefusal } from "../sql/outcome.ts";
 
 const IMPORT =

@@ -1,6 +1,7 @@
 /**
- * The `lastRowid` of each statement of a transaction. Concurrent inserts change it, and most callbacks never look at it. So it is validated at the
- * commit only if the callback has read it, and otherwise becomes the id that was committed.
+ * The `lastRowid` of each statement of a transaction. Concurrent inserts change it, and most callbacks never look at
+ * it. So it is validated at the commit only if the callback has read it, and otherwise becomes the id that was
+ * committed.
  */
 import { mosaikError, wrongCall } from "../../env/index.ts";
 import { digestOfResult, type Statement } from "../sql/command-format.ts";
@@ -20,7 +21,11 @@ export class InsertedIds {
     return () => this.#idAt(index);
   }
 
-  /** The earlier statements have run again. @returns false if that changed an id which the callback has read */
+  /**
+   * The earlier statements have run again.
+   *
+   * @returns false if that changed an id which the callback has read
+   */
   update(ids: readonly Rowid[]): boolean {
     if ([...this.#read].some((index) => ids[index] !== this.#ids[index])) return false;
     this.#ids = [...ids];

@@ -1,6 +1,7 @@
 /**
- * A connection's transaction has no callback, so mosaik cannot see which other calls it may be waiting for. An ORM's transaction has one, and its
- * driver runs it in a *scope*. A write from that scope on a different connection would wait for a lock whose holder waits for the write.
+ * A connection's transaction has no callback, so mosaik cannot see which other calls it may be waiting for. An ORM's
+ * transaction has one, and its driver runs it in a *scope*. A write from that scope on a different connection would
+ * wait for a lock whose holder waits for the write.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { TransactionLock } from "./transaction-lock.ts";

@@ -1,6 +1,7 @@
 /**
- * Receipts for writes that are committed, but whose result this member's thread has not reported. The group no longer tracks those, so the
- * receipt names the position. It also names the incarnation, because positions repeat after a restore or a recovery.
+ * Receipts for writes that are committed, but whose result this member's thread has not reported. The group no longer
+ * tracks those, so the receipt names the position. It also names the incarnation, because positions repeat after a
+ * restore or a recovery.
  */
 import { type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 

@@ -1,4 +1,7 @@
-/** The retries of one process take turns, so that only members compete for a hot row. That needs no log entry, and works at version 1. */
+/**
+ * The retries of one process take turns, so that only members compete for a hot row. That needs no log entry, and works
+ * at version 1.
+ */
 export interface RetryTurn {
   readonly started: Promise<unknown>;
   readonly end: () => void;

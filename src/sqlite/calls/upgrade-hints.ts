@@ -1,4 +1,7 @@
-/** Explains a rejection that version 3 would not give. The caller adds the hint, because the messages of earlier versions are part of their effect. */
+/**
+ * Explains a rejection that version 3 would not give. The caller adds the hint, because the messages of earlier
+ * versions are part of their effect.
+ */
 import { NO_TEMPORARY, READABLE_PRAGMAS } from "../sql/guard.ts";
 import { FIXED_ANSWERS } from "../sql/listings.ts";
 import type { SqlRefusal } from "../sql/outcome.ts";

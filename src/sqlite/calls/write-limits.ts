@@ -1,9 +1,14 @@
-/** The limits of a command's size. Its sender fixes them, because members have different disks, and all must reach the same result. */
+/**
+ * The limits of a command's size. Its sender fixes them, because members have different disks, and all must reach the
+ * same result.
+ */
 import type { SqlCommand } from "../sql/command-format.ts";
 
 /** A delete can add pages, for example to a full-text index, and must still work in a full database. */
 const DELETE_GROWTH_BYTES = 1_024 * 1_024;
-/** Senders with similar volumes arrive at the same limit, so that the failure of a migration also answers their copies. */
+/**
+ * Senders with similar volumes arrive at the same limit, so that the failure of a migration also answers their copies.
+ */
 const SIGNIFICANT_BITS = 5;
 
 interface FileSpace {

@@ -4,7 +4,11 @@ import { folderFiles, removeFolder } from "../file/folder-files.ts";
 import { hasFlag, removeFlag } from "../file/journal-flag.ts";
 import { DatabaseFile } from "../member/database-file.ts";
 
-/** Makes a copy of a running or crashed member's file importable, without the writes in its journal. @returns whether it was such a copy */
+/**
+ * Makes a copy of a running or crashed member's file importable, without the writes in its journal.
+ *
+ * @returns whether it was such a copy
+ */
 export function acceptMissingWrites(folder: string, name: string): boolean {
   const file = folderFiles(folder).open(name);
   try {
@@ -17,7 +21,8 @@ export function acceptMissingWrites(folder: string, name: string): boolean {
 }
 
 /**
- * Checks the file as a member would, and keeps nothing. An unchanged backup is only read, and any other file is imported.
+ * Checks the file as a member would, and keeps nothing. An unchanged backup is only read, and any other file is
+ * imported.
  *
  * @param source - the bytes of the file at `path`
  * @param scratch - a folder for the import, which this replaces and deletes. Without one, the import is left out

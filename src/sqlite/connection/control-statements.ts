@@ -1,4 +1,6 @@
-/** Recognizes the statements that a connection handles itself, because they concern it or the file, and not the data. */
+/**
+ * Recognizes the statements that a connection handles itself, because they concern it or the file, and not the data.
+ */
 import { type Boundary, boundaryOf, firstWordsOf, splitScript } from "../text/index.ts";
 import { type Upkeep, upkeepOf } from "../text/upkeep.ts";
 import { type PragmaAnswer, tuningAnswerOf } from "./tuning-pragmas.ts";

@@ -1,4 +1,7 @@
-/** Tells a cache's computation that it has used a connection's transaction. Such a transaction has no callback, so only its use reveals the caller. */
+/**
+ * Tells a cache's computation that it has used a connection's transaction. Such a transaction has no callback, so only
+ * its use reveals the caller.
+ */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTransactionTracker, shareAcrossCopies } from "../../env/index.ts";
 

@@ -1,6 +1,7 @@
 /**
- * The pragmas that tune a file, which a connection does not own. They have no effect, but return the columns that SQLite does, because drivers read
- * them. `defer_foreign_keys` is one of them because it would outlast its command, and without it a violation only fails earlier.
+ * The pragmas that tune a file, which a connection does not own. They have no effect, but return the columns that
+ * SQLite does, because drivers read them. `defer_foreign_keys` is one of them because it would outlast its command, and
+ * without it a violation only fails earlier.
  */
 import type { Table, Value } from "../sql/outcome.ts";
 
@@ -28,7 +29,10 @@ const VALUES: Readonly<Record<string, Value>> = {
   wal_autocheckpoint: 1_000,
 };
 
-/** @param given - the value that the statement sets @returns undefined for any other pragma */
+/**
+ * @param given - the value that the statement sets
+ * @returns undefined for any other pragma
+ */
 export function tuningAnswerOf(name: string, given: string | undefined): PragmaAnswer | undefined {
   if (name === "optimize") return { columns: [name], rows: [] };
   if (name === "wal_checkpoint") return { columns: ["busy", "log", "checkpointed"], rows: [[0, 0, 0]] };

@@ -1,9 +1,12 @@
 /**
- * Restores an unchanged backup without copying it: the pending file itself becomes the database. It is the only copy on its volume, so:
+ * Restores an unchanged backup without copying it: the pending file itself becomes the database. It is the only copy on
+ * its volume, so:
  *
- * 1. While the store is free, the backup is only read, and an empty note in the database's folder names the history that it will start.
+ * 1. While the store is free, the backup is only read, and an empty note in the database's folder names the history
+ *    that it will start.
  * 2. Once the store is bound, one rename both removes the pending backup and installs it.
- * 3. The store's first snapshot names the note's history, which an ordinary transaction then starts. The note is removed last.
+ * 3. The store's first snapshot names the note's history, which an ordinary transaction then starts. The note is
+ *    removed last.
  */
 import type { SyncFiles } from "../../storage/index.ts";
 import { STAMP_ORIGIN, STAMP_POSITION } from "../sql/outbox-table.ts";

@@ -1,4 +1,7 @@
-/** Makes a checkpoint wait for the read views that were open when it became due. If it also waited for later ones, overlapping reads would starve it. */
+/**
+ * Makes a checkpoint wait for the read views that were open when it became due. If it also waited for later ones,
+ * overlapping reads would starve it.
+ */
 import type { FileGauges } from "./messages.ts";
 import type { ReadViews, ViewKey } from "./read-views.ts";
 
@@ -18,7 +21,11 @@ export class CheckpointDelay {
     this.#views = views;
   }
 
-  /** Starts or continues the wait of a checkpoint that is due. @returns false once the checkpoint should run */
+  /**
+   * Starts or continues the wait of a checkpoint that is due.
+   *
+   * @returns false once the checkpoint should run
+   */
   postpone({ bytes, journalBytes, spaceBytes = Number.POSITIVE_INFINITY }: FileGauges): boolean {
     if (journalBytes === 0) return false;
     const views = this.#views;

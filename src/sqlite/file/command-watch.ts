@@ -1,8 +1,9 @@
 /**
  * The memory that the engine shares with its host, because a thread that is inside a command sends no messages.
  *
- * Before a command that may block, the engine checkpoints and *offers* the file. It stays unchanged until that command has committed, so the host can
- * *borrow* it and read it for a backup. The engine then withdraws the offer, and turns a loan into an ordinary freeze.
+ * Before a command that may block, the engine checkpoints and *offers* the file. It stays unchanged until that command
+ * has committed, so the host can *borrow* it and read it for a backup. The engine then withdraws the offer, and turns a
+ * loan into an ordinary freeze.
  */
 const CELL = { running: 0, offer: 1, bytes: 2 } as const;
 

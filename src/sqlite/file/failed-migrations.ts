@@ -1,4 +1,7 @@
-/** Each new process sends a missing migration, which blocks all members while it runs. So its failure also answers the copies of the next minutes. */
+/**
+ * Each new process sends a missing migration, which blocks all members while it runs. So its failure also answers the
+ * copies of the next minutes.
+ */
 import { digestOfMigration, type SqlCommand } from "../sql/command-format.ts";
 import type { SqlConnection } from "../sql/connection.ts";
 import { type SqlOutcome, SqlRefusal } from "../sql/outcome.ts";

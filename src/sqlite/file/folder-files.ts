@@ -39,7 +39,10 @@ export function openPath(path: string): SyncFile {
   return fileOf(fs.openSync(path, "r"));
 }
 
-/** True if `moveFile` can make this file a writable one in the folder, and no link would see the writes. Creates the folder. */
+/**
+ * True if `moveFile` can make this file a writable one in the folder, and no link would see the writes. Creates the
+ * folder.
+ */
 export function canMoveInto(folder: string, path: string): boolean {
   try {
     fs.accessSync(path, fs.constants.W_OK);

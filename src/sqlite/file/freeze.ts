@@ -1,4 +1,7 @@
-/** Lends the file to members and backups. While it is frozen there are no checkpoints, so commands change only the journal. */
+/**
+ * Lends the file to members and backups. While it is frozen there are no checkpoints, so commands change only the
+ * journal.
+ */
 
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
 import type { FileGauges, FreezeUse } from "./messages.ts";
@@ -29,7 +32,11 @@ export class Freeze {
     this.#commandBytesMax = commandBytesMax;
   }
 
-  /** Counts a batch. @returns false once the journal, or the log that waits for the next snapshot, has grown too much */
+  /**
+   * Counts a batch.
+   *
+   * @returns false once the journal, or the log that waits for the next snapshot, has grown too much
+   */
   allows(weight: number, { bytes, journalBytes }: FileGauges): boolean {
     const commandBytes = this.use.commandBytes + weight;
     const keptBytes = commandBytes + journalBytes;

@@ -1,6 +1,7 @@
 /**
- * Checks the pages and indexes of a file to import. Builds of SQLite differ in results such as `round(2.675, 2)`, so an index of computed values is
- * rebuilt instead of checked. A stale entry would make a later write fail as if the file were damaged, on all members.
+ * Checks the pages and indexes of a file to import. Builds of SQLite differ in results such as `round(2.675, 2)`, so an
+ * index of computed values is rebuilt instead of checked. A stale entry would make a later write fail as if the file
+ * were damaged, on all members.
  */
 import { type PlainConnection, quoted, UnusableFile } from "./plain-connection.ts";
 
@@ -10,7 +11,10 @@ const COMPUTED_INDEXES = `SELECT t.name AS tableName, i.name FROM sqlite_schema 
   WHERE t.type = 'table' AND t.rootpage > 0 AND (i.partial OR EXISTS (
     SELECT 1 FROM pragma_index_info(i.name) k LEFT JOIN pragma_table_xinfo(t.name) c USING (cid)
     WHERE k.cid = ${EXPRESSION} OR c.hidden IN (${VIRTUAL}, ${STORED})))`;
-/** An update computes all stored columns again, but changes only the indexes of those whose inputs it sets. So indexed ones must be current. */
+/**
+ * An update computes all stored columns again, but changes only the indexes of those whose inputs it sets. So indexed
+ * ones must be current.
+ */
 const RECOMPUTING_UPDATES = `SELECT printf('UPDATE OR ABORT "%w" SET "%w" = "%w"', tableName, first, first)
   FROM (SELECT DISTINCT tableName, (SELECT name FROM pragma_table_info(tableName) ORDER BY pk) AS first FROM (${COMPUTED_INDEXES}))
   WHERE EXISTS (SELECT 1 FROM pragma_table_xinfo(tableName) c, sqlite_schema i WHERE c.hidden = ${STORED} AND i.type = 'index'

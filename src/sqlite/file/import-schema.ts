@@ -16,7 +16,10 @@ const MISSING_NAME = /(?:no such function:|no such collation sequence:|unknown f
 const TABLES_AND_VIEWS = `SELECT name, type FROM pragma_table_list
   WHERE schema = 'main' AND type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_mosaik*' ORDER BY name`;
 
-/** Before SQLite renames a column, it puts all double-quoted strings of the schema in single quotes. If that fails, `checkUsable` names the cause. */
+/**
+ * Before SQLite renames a column, it puts all double-quoted strings of the schema in single quotes. If that fails,
+ * `checkUsable` names the cause.
+ */
 export function fixQuotes(db: PlainConnection): void {
   db.run("PRAGMA journal_mode=MEMORY");
   db.run(`CREATE TABLE ${SCRATCH} (a)`);
@@ -24,7 +27,11 @@ export function fixQuotes(db: PlainConnection): void {
   db.run(`DROP TABLE ${SCRATCH}`);
 }
 
-/** FTS5 loads a tokenizer only for a search or a write. @throws UnusableFile */
+/**
+ * FTS5 loads a tokenizer only for a search or a write.
+ *
+ * @throws UnusableFile
+ */
 export function checkTokenizers(db: PlainConnection): void {
   for (const name of db.run(
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0 AND sql LIKE '%fts5%tokenize%'",
@@ -43,7 +50,12 @@ export function withUsers(db: PlainConnection, failure: FailedStatement): Unusab
   return cannotCompile([`${users.slice(0, NAMED_MAX).join(", ")} (${failure.reason})`]);
 }
 
-/** Uses a member's connection, with its guard and limits. @param name - a file with checksums. @throws UnusableFile */
+/**
+ * Uses a member's connection, with its guard and limits.
+ *
+ * @param name - a file with checksums.
+ * @throws UnusableFile
+ */
 export function checkUsable({ module, files, random }: Sqlite, name: string): void {
   let db: SqlConnection | undefined;
   try {

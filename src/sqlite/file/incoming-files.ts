@@ -64,7 +64,10 @@ export class IncomingFiles {
     }
   }
 
-  /** @returns the name of a durable file with the same rows, which starts `history`. @throws UnusableFile */
+  /**
+   * @returns the name of a durable file with the same rows, which starts `history`.
+   * @throws UnusableFile
+   */
   convert(id: number, history: string): string {
     this.#close(id);
     const target = this.#convertedNameOf(id);

@@ -1,15 +1,21 @@
 /**
- * While its journal holds commits, a member's file has an extra page after those that its header counts, so that a copy shows that it is incomplete.
- * SQLite ignores that page, a checkpoint removes it, and backups and transfers copy only the counted pages.
+ * While its journal holds commits, a member's file has an extra page after those that its header counts, so that a copy
+ * shows that it is incomplete. SQLite ignores that page, a checkpoint removes it, and backups and transfers copy only
+ * the counted pages.
  *
- * The flag must never be next to an empty journal, because 0.5.0 would then take it for a page of the database, and put it into its backups.
+ * The flag must never be next to an empty journal, because 0.5.0 would then take it for a page of the database, and put
+ * it into its backups.
  */
 import type { SyncFile } from "../../storage/index.ts";
 import { countedBytes, isIntact, LOCK_PAGE, PAGE_BYTES, stamp } from "../sql/pages.ts";
 
 const TEXT = "mosaik: this file is incomplete without its journal";
 
-/** The journal must be durable. @param pages - of the database, including those that are only in the journal */
+/**
+ * The journal must be durable.
+ *
+ * @param pages - of the database, including those that are only in the journal
+ */
 export function writeFlag(file: SyncFile, pages: number): void {
   // Nothing would ever overwrite a flag in the lock page.
   const number = pages + 1 === LOCK_PAGE ? pages + 2 : pages + 1;

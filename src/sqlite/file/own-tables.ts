@@ -39,7 +39,10 @@ export const startOf = (history: string): readonly string[] => [
   "COMMIT",
 ];
 
-/** Before `startOf`, it returns 1 for a file that has tables and is not a backup. Nothing shows which migrations such a file has had. */
+/**
+ * Before `startOf`, it returns 1 for a file that has tables and is not a backup. Nothing shows which migrations such a
+ * file has had.
+ */
 export const IS_FOREIGN = `SELECT max(name = '_mosaik_migrations') IS 0 FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*'`;
 export const HAS_OWN_FORMAT: string = `SELECT format = ${FORMAT} FROM _mosaik`;
 /** The row stays forever, also in backups. */
@@ -57,7 +60,10 @@ export function writeMark(db: SqlConnection, { history, position, digest, seed }
   db.own("UPDATE _mosaik SET history = ?, position = ?, digest = ?, seed = ?", [history, position, digest, seed]);
 }
 
-/** Runs for each rejection instead of once for a batch, because the size of the file must not depend on where batches end. */
+/**
+ * Runs for each rejection instead of once for a batch, because the size of the file must not depend on where batches
+ * end.
+ */
 export function recordRejection(db: SqlConnection, position: number, refusal: SqlRefusal, version: number): void {
   const { reason, message, code } = refusal;
   // A full database must still record that it is full. The next command sets its own limit again.

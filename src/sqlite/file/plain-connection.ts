@@ -1,4 +1,7 @@
-/** A connection for an import, without a member's checksums, guards and limits. It has no journal, so discard the file after a failed write. */
+/**
+ * A connection for an import, without a member's checksums, guards and limits. It has no journal, so discard the file
+ * after a failed write.
+ */
 import { Sandbox } from "../sql/sandbox.ts";
 import type { Sqlite } from "./stored-database.ts";
 
@@ -7,7 +10,8 @@ const CODES = { ok: 0, noMemory: 7, corrupt: 11, row: 100, done: 101 } as const;
 const OPEN_FLAGS = 0x2 | 0x4 | 0x40 | 0x2000000;
 const OPTIONS = {
   triggers: { id: 1003, value: 0 },
-  // Older files may have strings in double quotes. SQLite always loads those, but needs these options to copy or rewrite them.
+  // Older files may have strings in double quotes. SQLite always loads those, but needs these options to copy or
+  // rewrite them.
   doubleQuotedStringsInStatements: { id: 1013, value: 1 },
   doubleQuotedStringsInSchema: { id: 1014, value: 1 },
 };
@@ -28,9 +32,18 @@ export class FailedStatement extends UnusableFile {
 }
 
 export interface PlainConnection {
-  /** Yields the first value of each row. @param fault - what a failure means for the file. @throws UnusableFile */
+  /**
+   * Yields the first value of each row.
+   *
+   * @param fault - what a failure means for the file.
+   * @throws UnusableFile
+   */
   values(sql: string, fault?: string): Generator<string, void, void>;
-  /** Runs the statement to its end. @returns the same values */
+  /**
+   * Runs the statement to its end.
+   *
+   * @returns the same values
+   */
   run(sql: string, fault?: string): string[];
 }
 

@@ -1,6 +1,7 @@
 /**
- * A *read view* is the file together with the first frames of its journal. Commits only append frames, so another thread can read that state until
- * the next checkpoint. The host, the engine and the readers share the state of views through memory, because a running statement gets no messages.
+ * A *read view* is the file together with the first frames of its journal. Commits only append frames, so another
+ * thread can read that state until the next checkpoint. The host, the engine and the readers share the state of views
+ * through memory, because a running statement gets no messages.
  */
 
 /** The threads for slow reads. Each has a slot, with at most one view. */
@@ -59,7 +60,11 @@ export class ReadViews {
     Atomics.store(this.#cells, CELL.views + slot, BigInt(-id));
   }
 
-  /** Opens a requested view. @returns false if the host has released it meanwhile */
+  /**
+   * Opens a requested view.
+   *
+   * @returns false if the host has released it meanwhile
+   */
   grant({ slot, id }: ViewKey): boolean {
     return this.#swap(slot, -id, id);
   }

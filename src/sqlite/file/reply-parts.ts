@@ -1,4 +1,7 @@
-/** Unpacking a million rows would block the host for a second. So large results cross from the thread in parts, which the host reads one by one. */
+/**
+ * Unpacking a million rows would block the host for a second. So large results cross from the thread in parts, which
+ * the host reads one by one.
+ */
 import { types } from "node:util";
 import { deserialize, serialize } from "node:v8";
 import type { Rehearsed } from "../sql/commands.ts";

@@ -1,4 +1,7 @@
-/** Blanks the unused bytes of a file as it is read, because they hold rows that were deleted. The layout is that of sqlite.org/fileformat.html. */
+/**
+ * Blanks the unused bytes of a file as it is read, because they hold rows that were deleted. The layout is that of
+ * sqlite.org/fileformat.html.
+ */
 import type { SyncFile } from "../../storage/index.ts";
 import { Corruption, HEADER, PAGE_BYTES, readPages, readVerified, stamp, TRAILER_BYTES } from "../sql/pages.ts";
 
@@ -7,7 +10,10 @@ const FIRST_TRUNK_AT = 32;
 /** A trunk of the free list names the next trunk, and then free pages. */
 const TRUNK = { count: 4, pages: 8 };
 const TREE = { firstFreeBlock: 1, cellCount: 3, content: 5 };
-/** By the first byte of a page of a b-tree. Other pages start with a page number, whose first byte is 0 in a file below 64 GiB. */
+/**
+ * By the first byte of a page of a b-tree. Other pages start with a page number, whose first byte is 0 in a file below
+ * 64 GiB.
+ */
 const TREE_HEADER_BYTES: Readonly<Record<number, number>> = { 2: 12, 5: 12, 10: 8, 13: 8 };
 const FREE_BLOCK_HEADER_BYTES = 4;
 const [IN_USE, FREE, IS_TRUNK] = [0, 1, 2];
@@ -17,7 +23,11 @@ export class Scrubber {
   /** By page number. */
   readonly #uses: Uint8Array;
 
-  /** The file must not change any more. @throws Corruption */
+  /**
+   * The file must not change any more.
+   *
+   * @throws Corruption
+   */
   constructor(file: SyncFile, bytes: number) {
     this.#file = file;
     this.#uses = new Uint8Array(bytes / PAGE_BYTES + 1);
@@ -29,7 +39,11 @@ export class Scrubber {
     }
   }
 
-  /** Reads any range within the file, and verifies the pages that it touches. @throws Corruption */
+  /**
+   * Reads any range within the file, and verifies the pages that it touches.
+   *
+   * @throws Corruption
+   */
   read(from: number, to: number): Buffer {
     const skipped = Math.floor(from / PAGE_BYTES);
     const pages = readVerified(this.#file, skipped * PAGE_BYTES, Math.ceil(to / PAGE_BYTES) * PAGE_BYTES);

@@ -20,7 +20,9 @@ const WORK_PER_CHECK = 16;
 
 export interface StopRule {
   nowMs(): number;
-  /** @param elapsedMs - the time since the first check, which excludes loading the schema and compiling the statement */
+  /**
+   * @param elapsedMs - the time since the first check, which excludes loading the schema and compiling the statement
+   */
   shouldStop(elapsedMs: number): boolean;
 }
 

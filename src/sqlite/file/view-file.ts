@@ -25,7 +25,12 @@ export class ViewFile implements SyncFile {
     this.#openToRead = openToRead;
   }
 
-  /** Switches to a later view. @returns the numbers of the changed pages, or undefined if any may have changed. @throws Corruption */
+  /**
+   * Switches to a later view.
+   *
+   * @returns the numbers of the changed pages, or undefined if any may have changed.
+   * @throws Corruption
+   */
   moveTo(view: ReadView): ReadonlySet<number> | undefined {
     const isSameEpoch = view.epoch === this.#view?.epoch;
     const changed = isSameEpoch ? new Set<number>() : undefined;
@@ -48,7 +53,11 @@ export class ViewFile implements SyncFile {
     return changed;
   }
 
-  /** Reads within one page. @throws once the view has ended */
+  /**
+   * Reads within one page.
+   *
+   * @throws once the view has ended
+   */
   read(into: Uint8Array, at: number): number {
     const offset = this.#offsets.get(Math.floor(at / PAGE_BYTES) + 1);
     if (offset === undefined) return this.#readFrom(DATABASE, into, at);
@@ -71,7 +80,8 @@ export class ViewFile implements SyncFile {
     const file = this.#open.get(name) ?? this.#openToRead(name);
     this.#open.set(name, file);
     const count = file.read(into, at);
-    // The engine revokes a view before it overwrites anything, so a check after the read proves that these bytes belong to the view.
+    // The engine revokes a view before it overwrites anything, so a check after the read proves that these bytes belong
+    // to the view.
     if (!this.#views.isOpen(this.#view as ReadView)) throw new Error("the read view has ended");
     return count;
   }

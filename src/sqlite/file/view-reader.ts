@@ -39,7 +39,11 @@ export class ViewReader {
     this.#file = new ViewFile(options.views, options.openToRead);
   }
 
-  /** Runs a read until it ends, loses its view, or has used up its time slice. @returns undefined if this thread cannot answer it */
+  /**
+   * Runs a read until it ends, loses its view, or has used up its time slice.
+   *
+   * @returns undefined if this thread cannot answer it
+   */
   run({ read, view }: ViewRead): SqlOutcome | undefined {
     const { views, nowMs } = this.#options;
     const shouldStop = (elapsedMs: number): boolean =>

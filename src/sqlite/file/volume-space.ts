@@ -1,4 +1,7 @@
-/** How much of its volume a database may use. A member puts that into its commands, so that no write fills the disks of all members. */
+/**
+ * How much of its volume a database may use. A member puts that into its commands, so that no write fills the disks of
+ * all members.
+ */
 import type { SyncFiles } from "../../storage/index.ts";
 
 const MIB = 1_024 * 1_024;
@@ -11,7 +14,10 @@ const MEASURE_EVERY_BYTES = MIB;
 const CHANGE_SHARE = 0.001;
 
 export class VolumeSpace {
-  /** For the file, and for what one write needs while it runs. Undefined in memory, and if the system does not report it. */
+  /**
+   * For the file, and for what one write needs while it runs. Undefined in memory, and if the system does not report
+   * it.
+   */
   bytes: number | undefined;
   /** A checkpoint is due beyond this. */
   journalBytesMax: number = JOURNAL.bytesMax;

@@ -1,6 +1,7 @@
 /**
- * Knex runs migrations in a transaction, where SQLite ignores `PRAGMA foreign_keys = OFF`. That is harmless with `sqlite3`, whose foreign keys are
- * off from the start. Here they are on, so until the migration's `ON`, this guard rejects each deletion that could spread to other rows.
+ * Knex runs migrations in a transaction, where SQLite ignores `PRAGMA foreign_keys = OFF`. That is harmless with
+ * `sqlite3`, whose foreign keys are off from the start. Here they are on, so until the migration's `ON`, this guard
+ * rejects each deletion that could spread to other rows.
  */
 import { rejection } from "../calls/results.ts";
 import { type Control, controlOf } from "../connection/control-statements.ts";
@@ -75,7 +76,10 @@ export class CascadeGuard {
   }
 }
 
-/** Recognizes `DELETE` and `REPLACE`, but not a deletion that comes from the schema, through a trigger or `ON CONFLICT REPLACE`. */
+/**
+ * Recognizes `DELETE` and `REPLACE`, but not a deletion that comes from the schema, through a trigger or
+ * `ON CONFLICT REPLACE`.
+ */
 function deletionOf(sql: string): Deletion | undefined {
   const start = firstWordsOf(sql, 5);
   if (start[0] !== "with" && !DELETION.test(start.join(" "))) return undefined;

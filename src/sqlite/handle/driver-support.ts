@@ -34,7 +34,10 @@ export class DriverHost {
     return this.#parts === undefined ? work() : this.#parts.transactions.ormScopes.run(work, migrationMs);
   }
 
-  /** Lets `work` outlast the migrations of another process, which run once there, and once more when this member applies them. */
+  /**
+   * Lets `work` outlast the migrations of another process, which run once there, and once more when this member applies
+   * them.
+   */
   runMigrator<T>(work: () => T): T {
     return this.runScoped(work, 2 * this.#transactionTimeoutMs);
   }
@@ -56,7 +59,11 @@ export function checkDriverArguments(database: Database, options: unknown = {}):
     throw badOption("options", `must be an object, got ${kindOf(options)}`);
 }
 
-/** Any version of a library is accepted if it has the methods that its driver needs. @throws `bad-option` */
+/**
+ * Any version of a library is accepted if it has the methods that its driver needs.
+ *
+ * @throws `bad-option`
+ */
 export function requireMethods(
   { option, tested }: { readonly option: string; readonly tested: string },
   object: unknown,
@@ -71,7 +78,9 @@ export async function hasForeignKeys(connection: DatabaseConnection): Promise<bo
   return (await connection.query("PRAGMA foreign_keys")).rows[0]?.["foreign_keys"] !== 0;
 }
 
-/** Returns SQLite's own code and message, because applications parse them. Undefined if the error is not from SQLite. */
+/**
+ * Returns SQLite's own code and message, because applications parse them. Undefined if the error is not from SQLite.
+ */
 export function sqliteFailureOf(error: unknown): { readonly code: string; readonly message: string } | undefined {
   if (!MosaikError.is(error, "command-rejected")) return undefined;
   const code = error.details.sqliteCode;

@@ -1,4 +1,6 @@
-/** The driver for Knex: its dialect for the `sqlite3` package, on `db.connect()`. It takes the library as an argument. */
+/**
+ * The driver for Knex: its dialect for the `sqlite3` package, on `db.connect()`. It takes the library as an argument.
+ */
 import { badOption, kindOf, mosaikError } from "../../env/index.ts";
 import type { Database } from "../types.ts";
 import { checkDriverArguments, DriverHost, requireMethods } from "./driver-support.ts";
@@ -29,7 +31,10 @@ interface KnexTransaction extends PromiseLike<unknown> {
 type ClientClass = new (config: object) => Client;
 type KnexFactory = (config: never) => unknown;
 type KnexConfig<Factory extends KnexFactory> = Exclude<Parameters<Factory>[0], string>;
-/** Inferring from the generic `knex` loses the defaults of its type parameters, but this method returns the plain type `Knex`. */
+/**
+ * Inferring from the generic `knex` loses the defaults of its type parameters, but this method returns the plain type
+ * `Knex`.
+ */
 type KnexInstance<Inferred> =
   Inferred extends Record<"withUserParams", (params: never) => infer Plain> ? Plain : Inferred;
 
@@ -42,7 +47,10 @@ const CLIENT_METHODS = [
   "initializeDriver",
   "transaction",
 ];
-/** If `adoptCopies` misses a copy of `client.config`, as in a second installation of Knex, `sqlite3` rejects this flag instead of writing to memory. */
+/**
+ * If `adoptCopies` misses a copy of `client.config`, as in a second installation of Knex, `sqlite3` rejects this flag
+ * instead of writing to memory.
+ */
 const CONNECTION = { filename: ":memory:", flags: ["of mosaik (create this instance with `knexOf`)"] };
 /** The prototypes that `adoptCopies` has changed. */
 const ADOPTING = /* @__PURE__ */ new WeakSet<Client>();
@@ -129,8 +137,9 @@ export function knexClientOf<Factory extends KnexFactory>(
 }
 
 /**
- * `config.client` must be "sqlite3", so for a copy of that config, Knex constructs its own client. Just before that would load the `sqlite3` package,
- * this turns it into a client of the class that the copy's `connection` names. All other clients stay as they are.
+ * `config.client` must be "sqlite3", so for a copy of that config, Knex constructs its own client. Just before that
+ * would load the `sqlite3` package, this turns it into a client of the class that the copy's `connection` names. All
+ * other clients stay as they are.
  */
 function adoptCopies(prototype: Client): void {
   if (ADOPTING.has(prototype)) return;
@@ -149,7 +158,10 @@ function isMigrator({ config, transacting }: Client): boolean {
   return config.wrapIdentifier === null && transacting !== true;
 }
 
-/** The migrator creates its tables and its lock's row without a lock, so processes that start together would each create them. */
+/**
+ * The migrator creates its tables and its lock's row without a lock, so processes that start together would each create
+ * them.
+ */
 function makeIdempotent(sql: string): string {
   return sql
     .replace(/^create table (?=`.*`(migration_time|is_locked)` \w+\)$)/, "create table if not exists ")

@@ -1,4 +1,7 @@
-/** Kysely's driver. Its connections are only names for where statements go: the database, a callback's transaction, or a real connection. */
+/**
+ * Kysely's driver. Its connections are only names for where statements go: the database, a callback's transaction, or a
+ * real connection.
+ */
 import type { Wait } from "../../env/index.ts";
 import { convertBlobs, rejection } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Queryable } from "../types.ts";
@@ -84,7 +87,10 @@ export class DriverConnection {
     await this.#send(`${command} "${savepoint.replaceAll('"', '""')}"`);
   }
 
-  /** All migrations of a run are one transaction with the writer lock, so members cannot run them twice. It could not turn foreign keys off later. */
+  /**
+   * All migrations of a run are one transaction with the writer lock, so members cannot run them twice. It could not
+   * turn foreign keys off later.
+   */
   startMigrations(): Promise<void> {
     return this.#connect(MIGRATOR, async (connection) => {
       await connection.query("PRAGMA foreign_keys = OFF");
@@ -107,7 +113,10 @@ export class DriverConnection {
     }
   }
 
-  /** Unless it is shared, it keeps its target, so that a late statement fails instead of running outside of its transaction. */
+  /**
+   * Unless it is shared, it keeps its target, so that a late statement fails instead of running outside of its
+   * transaction.
+   */
   async release(): Promise<void> {
     const { connection } = this;
     this.connection = undefined;

@@ -1,9 +1,15 @@
-/** Reports a problem while a member's database nears `maxBytes` or fills its volume. It runs when the file reports, so it needs no timer. */
+/**
+ * Reports a problem while a member's database nears `maxBytes` or fills its volume. It runs when the file reports, so
+ * it needs no timer.
+ */
 import type { ProblemCode, ProblemReporter } from "../../env/index.ts";
 import type { DatabaseSizes } from "../../metrics/index.ts";
 import type { DatabaseFile } from "../member/database-file.ts";
 
-/** The database is nearly full once its usage reaches `from`, and until it drops below `until`. The alerts have the same threshold. */
+/**
+ * The database is nearly full once its usage reaches `from`, and until it drops below `until`. The alerts have the same
+ * threshold.
+ */
 const NEARLY_FULL = { from: 0.8, until: 0.75 } as const;
 
 export interface SizeWatchOptions {
@@ -64,7 +70,11 @@ export class SizeWatch implements DatabaseSizes {
       );
   }
 
-  /** Ends the problem if there is space again. @returns true if the database is nearly full */
+  /**
+   * Ends the problem if there is space again.
+   *
+   * @returns true if the database is nearly full
+   */
   #updateFullness(code: ProblemCode, limitBytes: number | undefined): boolean {
     const share = this.#reported.has(code) ? NEARLY_FULL.until : NEARLY_FULL.from;
     const isFull = limitBytes !== undefined && this.usedBytes >= share * limitBytes;

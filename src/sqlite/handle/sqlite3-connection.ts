@@ -85,7 +85,9 @@ function throwIfFailed(error: unknown): void {
   if (error !== null) throw error;
 }
 
-/** Always a new error, because Knex adds the statement to its message, and several calls may fail with the same cause. */
+/**
+ * Always a new error, because Knex adds the statement to its message, and several calls may fail with the same cause.
+ */
 function errorOf(cause: unknown): Error {
   const failure = sqliteFailureOf(cause);
   if (failure === undefined) {

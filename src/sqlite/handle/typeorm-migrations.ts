@@ -1,6 +1,7 @@
 /**
- * TypeORM reads its table of migrations before it starts their transaction, so processes that start together would each apply them. It also has only
- * one query runner for SQLite, so migrations expect every call on their data source to belong to their transaction.
+ * TypeORM reads its table of migrations before it starts their transaction, so processes that start together would each
+ * apply them. It also has only one query runner for SQLite, so migrations expect every call on their data source to
+ * belong to their transaction.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { DriverHost } from "./driver-support.ts";
@@ -27,7 +28,10 @@ interface Scope {
   lastTransaction: Promise<unknown>;
 }
 
-/** Makes `runMigrations` take the writer lock first, and lends the runner of the migrations to all calls from their async context. */
+/**
+ * Makes `runMigrations` take the writer lock first, and lends the runner of the migrations to all calls from their
+ * async context.
+ */
 export class TypeormMigrations {
   readonly #source: MigrationSource;
   readonly #context = new AsyncLocalStorage<Scope>();
@@ -51,7 +55,10 @@ export class TypeormMigrations {
     };
   }
 
-  /** Runs a call that may start a transaction. In a migration, such calls take turns, because they would mix on their shared runner. */
+  /**
+   * Runs a call that may start a transaction. In a migration, such calls take turns, because they would mix on their
+   * shared runner.
+   */
   runInTurn(call: () => unknown): unknown {
     const scope = this.#scope;
     if (scope === undefined) return call();
@@ -66,7 +73,10 @@ export class TypeormMigrations {
     this.#context.disable();
   }
 
-  /** Work that outlasts its migrations takes its own runners. If they have failed, it gets their released one, so it cannot write a part of them. */
+  /**
+   * Work that outlasts its migrations takes its own runners. If they have failed, it gets their released one, so it
+   * cannot write a part of them.
+   */
   get #scope(): Scope | undefined {
     const scope = this.#context.getStore();
     return scope?.shared.state === "succeeded" ? undefined : scope;
@@ -94,7 +104,10 @@ export class TypeormMigrations {
   }
 }
 
-/** Every borrower releases the runner, so that takes effect only once the migrations have ended and the last borrower is done. */
+/**
+ * Every borrower releases the runner, so that takes effect only once the migrations have ended and the last borrower is
+ * done.
+ */
 class SharedRunner {
   state: "running" | "succeeded" | "failed" = "running";
   readonly #runner: MigrationRunner;

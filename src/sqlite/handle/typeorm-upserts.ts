@@ -1,11 +1,11 @@
 /**
- * On SQLite, TypeORM derives an increment from the last inserted id, generates a UUID itself, and reloads the rows by these ids. If an upsert updates
- * or skips a row, its id is then missing, was never stored, or belongs to a different row. So an upsert gets a `RETURNING` clause, whose rows replace
- * all of these steps.
+ * On SQLite, TypeORM derives an increment from the last inserted id, generates a UUID itself, and reloads the rows by
+ * these ids. If an upsert updates or skips a row, its id is then missing, was never stored, or belongs to a different
+ * row. So an upsert gets a `RETURNING` clause, whose rows replace all of these steps.
  *
- * After an insert, TypeORM does the following without an `await` in between. For each entity, it reads the result's `raw`, calls
- * `createGeneratedMap`, merges its own UUIDs into that map, and merges the map into the entity. If there are columns to reload, it then calls
- * `isReturningSqlSupported` to decide whether it must.
+ * After an insert, TypeORM does the following without an `await` in between. For each entity, it reads the result's
+ * `raw`, calls `createGeneratedMap`, merges its own UUIDs into that map, and merges the map into the entity. If there
+ * are columns to reload, it then calls `isReturningSqlSupported` to decide whether it must.
  */
 import { quote } from "../sql/tokens.ts";
 import { firstWordsOf } from "../text/index.ts";

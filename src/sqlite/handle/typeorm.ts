@@ -1,6 +1,6 @@
 /**
- * The driver for TypeORM. Its usual driver, better-sqlite3, is synchronous, so this imitates the asynchronous `expo-sqlite` package, and returns
- * the results and errors of better-sqlite3.
+ * The driver for TypeORM. Its usual driver, better-sqlite3, is synchronous, so this imitates the asynchronous
+ * `expo-sqlite` package, and returns the results and errors of better-sqlite3.
  */
 import { atEndOfTurn, badOption, kindOf, mosaikError, wrongCall } from "../../env/index.ts";
 import { convertBlobs, objectsOf } from "../calls/results.ts";
@@ -41,7 +41,9 @@ interface RunnerParts {
 
 const LIBRARY = { option: "DataSource", tested: "TypeORM 0.3.31 and 1.1" };
 const DRIVER_METHODS = ["createQueryRunner", "normalizeType", "createGeneratedMap", "isReturningSqlSupported"];
-/** The methods of a manager that call the application inside a transaction: through a callback, or through subscribers. */
+/**
+ * The methods of a manager that call the application inside a transaction: through a callback, or through subscribers.
+ */
 const TRANSACTIONAL_METHODS = ["transaction", "save", "remove", "softRemove", "recover"];
 /** The options of TypeORM's native SQLite drivers. */
 const IGNORED_OPTIONS =
@@ -178,7 +180,10 @@ function runnerClassOf(
   };
 }
 
-/** Each `query` of a data source has its own runner, so the next statement would silently run without this one's transaction or pragma. */
+/**
+ * Each `query` of a data source has its own runner, so the next statement would silently run without this one's
+ * transaction or pragma.
+ */
 async function checkNothingIsLeft(connection: DatabaseConnection): Promise<void> {
   if (connection.isInTransaction)
     throw wrongCall("sql", "a transaction cannot outlast its query runner: use `transaction()` instead of BEGIN");
@@ -189,7 +194,10 @@ async function checkNothingIsLeft(connection: DatabaseConnection): Promise<void>
     );
 }
 
-/** Rejects statements during a rollback. If one call of a `Promise.all` fails, the others continue, and each would commit on its own. */
+/**
+ * Rejects statements during a rollback. If one call of a `Promise.all` fails, the others continue, and each would
+ * commit on its own.
+ */
 function executorOf(connection: DatabaseConnection): (sql: string, params?: Parameter[]) => Promise<object> {
   let isRollingBack = false;
   return async (sql, params) => {

@@ -57,8 +57,8 @@ function holds(condition: Condition, outcomes: readonly BatchStepOutcome[], runn
 }
 
 /**
- * Recognizes the batch of libsql's clients: `BEGIN`, statements that each need the one before, `COMMIT`, and `ROLLBACK` unless that succeeded. As one
- * batch, it needs no lock.
+ * Recognizes the batch of libsql's clients: `BEGIN`, statements that each need the one before, `COMMIT`, and `ROLLBACK`
+ * unless that succeeded. As one batch, it needs no lock.
  *
  * @returns the statements between `BEGIN` and `COMMIT`
  */
@@ -83,7 +83,10 @@ function needsSuccessOf(step: number, condition: Condition | undefined): boolean
   return needsSuccessOf(step, first) && isStillOpen && others.length === 0;
 }
 
-/** @returns the outcomes from `BEGIN` to `ROLLBACK`. The statements before one that fails were undone, and have empty results */
+/**
+ * @returns the outcomes from `BEGIN` to `ROLLBACK`. The statements before one that fails were undone, and have empty
+ * results
+ */
 async function runAtomically(
   runner: StepRunner,
   statements: readonly Statement[],

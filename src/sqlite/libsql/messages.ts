@@ -1,4 +1,7 @@
-/** The JSON of libsql's protocol (Hrana 1 to 3 over HTTP), from its public specification. Decoders throw `bad-option`, and quote no value. */
+/**
+ * The JSON of libsql's protocol (Hrana 1 to 3 over HTTP), from its public specification. Decoders throw `bad-option`,
+ * and quote no value.
+ */
 import { type Env, MosaikError, wrongCall } from "../../env/index.ts";
 import type { Table } from "../sql/outcome.ts";
 import { parameterNamesOf } from "../text/index.ts";

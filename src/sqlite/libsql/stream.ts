@@ -40,7 +40,10 @@ export interface TextBudget {
 
 export class Stream implements StepRunner {
   isClosed = false;
-  /** The first request has run nothing, because this member has no quorum. Another member may get that request, so nothing more may run here. */
+  /**
+   * The first request has run nothing, because this member has no quorum. Another member may get that request, so
+   * nothing more may run here.
+   */
   unavailable: { readonly cause: unknown } | undefined;
   readonly #env: Env;
   readonly #connection: ConnectionHandle;
@@ -51,7 +54,10 @@ export class Stream implements StepRunner {
   #mayHaveRun = false;
   #usedCharacters = 0;
   #replyCharacters = 0;
-  /** A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by one. */
+  /**
+   * A `BEGIN` of this request has failed, so the statements up to its `COMMIT` or `ROLLBACK` must not commit one by
+   * one.
+   */
   #failedBegin: { readonly cause: unknown } | undefined;
   /** Of this request. Its signal ends only a wait for the writer lock. */
   #wait: Wait = {};
@@ -72,7 +78,11 @@ export class Stream implements StepRunner {
     return !this.isInTransaction && this.#texts.size === 0;
   }
 
-  /** Runs all requests, even after an error. @returns the JSON of each result */
+  /**
+   * Runs all requests, even after an error.
+   *
+   * @returns the JSON of each result
+   */
   async pipeline(requests: readonly JsonFields[], wait: Wait): Promise<string[]> {
     this.#startRequest(wait);
     const results: string[] = [];
@@ -87,7 +97,12 @@ export class Stream implements StepRunner {
     return results;
   }
 
-  /** Runs a request of Hrana 1, and closes the stream. @returns the JSON of the response @throws the request's error */
+  /**
+   * Runs a request of Hrana 1, and closes the stream.
+   *
+   * @returns the JSON of the response
+   * @throws the request's error
+   */
   async runOnce(request: JsonFields, wait: Wait): Promise<string> {
     this.#startRequest(wait);
     try {
@@ -185,8 +200,9 @@ export class Stream implements StepRunner {
   }
 
   /**
-   * Runs a transaction of `mosaik sql` as one write. In libsql's own `batch`, the steps and results of short statements take several times the size of
-   * their SQL, so here a statement is a string, and a result without columns is its number of changes. Since 0.8.0.
+   * Runs a transaction of `mosaik sql` as one write. In libsql's own `batch`, the steps and results of short statements
+   * take several times the size of their SQL, so here a statement is a string, and a result without columns is its
+   * number of changes. Since 0.8.0.
    */
   async #runCompactBatch(statements: readonly unknown[]): Promise<string> {
     if (!statements.every((sql) => typeof sql === "string")) throw malformed("`statements` must hold only strings");
@@ -215,7 +231,11 @@ export class Stream implements StepRunner {
     }
   }
 
-  /** Awaits a call of the connection, and sets `unavailable`. @param isRun - false if the call cannot affect the database */
+  /**
+   * Awaits a call of the connection, and sets `unavailable`.
+   *
+   * @param isRun - false if the call cannot affect the database
+   */
   async #track<T>(call: Promise<T>, isRun = true): Promise<T> {
     const isFirst = this.#requestCount === 1 && !this.#mayHaveRun;
     this.#mayHaveRun ||= isRun;

@@ -73,7 +73,11 @@ export class LockLine {
     return encodeLockStep(this.#caller, step);
   }
 
-  /** Sends a step, which is safe to repeat. Never rejects. @returns the error, if the step failed */
+  /**
+   * Sends a step, which is safe to repeat. Never rejects.
+   *
+   * @returns the error, if the step failed
+   */
   async send(step: LockStep): Promise<unknown> {
     const [group] = this.groups;
     try {

@@ -1,6 +1,7 @@
 /**
- * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and a slot's id in eight bytes.
- * A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at version 2.
+ * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and a
+ * slot's id in eight bytes. A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at
+ * version 2.
  */
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";

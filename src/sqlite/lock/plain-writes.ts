@@ -3,7 +3,10 @@ import type { OpenCall } from "../open-calls.ts";
 import { isLockedOut, type LockLine } from "./lock-line.ts";
 import { holderOf } from "./writer-lock.ts";
 
-/** Waiting writes are resent only while less than this is in flight, so that they overload neither the group nor the SQL thread. */
+/**
+ * Waiting writes are resent only while less than this is in flight, so that they overload neither the group nor the SQL
+ * thread.
+ */
 const PORTION_MAX = { writes: 256, bytes: 4 * 1_024 * 1_024 } as const;
 
 interface Write {
@@ -36,7 +39,10 @@ export class PlainWrites {
   readonly #latest = { applied: 0, unknown: 0 };
   /** A write was rejected, so nothing may be sent until those in flight have ended, and the lock is free. */
   #isStopped = false;
-  /** The current turn: writes up to `lastNumber` are resent with this slot id. Later ones are not, so that the turn ends. */
+  /**
+   * The current turn: writes up to `lastNumber` are resent with this slot id. Later ones are not, so that the turn
+   * ends.
+   */
   #turn: { readonly id: number; readonly lastNumber: number } | undefined;
   #isLeaving = false;
 

@@ -4,7 +4,10 @@ const BUSY_AFTER_MS = 100;
 
 export interface ProbeEvents {
   onBusy(): void;
-  /** Called when the call settles, even if it has failed, because the transaction's first statement will report the failure. */
+  /**
+   * Called when the call settles, even if it has failed, because the transaction's first statement will report the
+   * failure.
+   */
   onFree(): void;
 }
 

@@ -22,7 +22,10 @@ export class BacklogTimer {
   readonly #arrivalsMs: number[] = [];
   #progressMs = Number.NEGATIVE_INFINITY;
   #rejectedMs = Number.NEGATIVE_INFINITY;
-  /** The time per command in the thread's last two reports. The estimate uses the smaller one, to ignore a single slow statement. */
+  /**
+   * The time per command in the thread's last two reports. The estimate uses the smaller one, to ignore a single slow
+   * statement.
+   */
   #costsMs: readonly [number, number] = [0, 0];
 
   constructor(clock: Clock) {

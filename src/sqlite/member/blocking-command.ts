@@ -1,4 +1,7 @@
-/** Finds and names a command that the engine does not get past, and lends a backup the file as it was before that command. */
+/**
+ * Finds and names a command that the engine does not get past, and lends a backup the file as it was before that
+ * command.
+ */
 import type { Clock } from "../../env/index.ts";
 import type { FrozenFile } from "../../groups/index.ts";
 import type { SyncFiles } from "../../storage/index.ts";

@@ -1,6 +1,7 @@
 /**
- * What a database needs besides ordinary modules. The build runs these functions and replaces this module with their results, so the package
- * reads no file and survives every bundler (scripts/build-sqlite.mjs). The code below runs only in this repository.
+ * What a database needs besides ordinary modules. The build runs these functions and replaces this module with their
+ * results, so the package reads no file and survives every bundler (scripts/build-sqlite.mjs). The code below runs only
+ * in this repository.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";

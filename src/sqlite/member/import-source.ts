@@ -14,7 +14,11 @@ export function importRefused(
   return mosaikError("snapshot-refused", message, { outcome: "not-applied", details: { reason }, cause });
 }
 
-/** Yields at least one chunk, and none so large that copying it matters. @throws `snapshot-refused` */
+/**
+ * Yields at least one chunk, and none so large that copying it matters.
+ *
+ * @throws `snapshot-refused`
+ */
 export async function* chunksOfSource(
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, void> {

@@ -4,8 +4,8 @@ import { outsideWindow } from "../../env/index.ts";
 import { threadProgram, wasmBytes } from "./embedded.ts";
 
 /**
- * Names the build of SQLite: its version, and the start of its SHA-256. Members with different builds reject each other, because even
- * `1.0 / 3` as text differs between builds.
+ * Names the build of SQLite: its version, and the start of its SHA-256. Members with different builds reject each
+ * other, because even `1.0 / 3` as text differs between builds.
  */
 export const SQLITE_BUILD = "sqlite 3.55.0 179b9ead92761524";
 
@@ -14,7 +14,10 @@ declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object 
 
 let compiled: object | undefined;
 
-/** The `WebAssembly.Module`, which all databases and threads share. This takes milliseconds, because functions are compiled on their first call. */
+/**
+ * The `WebAssembly.Module`, which all databases and threads share. This takes milliseconds, because functions are
+ * compiled on their first call.
+ */
 export function sqliteModule(): object {
   // The package stores it compressed, and a simulation would report zlib as a leak.
   compiled ??= new WebAssembly.Module(outsideWindow(wasmBytes));

@@ -19,7 +19,12 @@ export class ReaderThread {
     this.#connect = connect;
   }
 
-  /** Runs one read at a time. @returns undefined if the thread has failed. @throws if it cannot start */
+  /**
+   * Runs one read at a time.
+   *
+   * @returns undefined if the thread has failed.
+   * @throws if it cannot start
+   */
   run(request: ViewRead): Promise<SqlOutcome | undefined> {
     this.#idle?.cancel();
     this.#link ??= this.#connect({

@@ -1,6 +1,7 @@
 /**
- * Schedules the reads that the engine has stopped as slow. The oldest one runs to its end. The others take turns on the remaining thread: a read that
- * outlasts its time slice while another waits is preempted, and starts again once it is the oldest. So no number of reports can keep out a short read.
+ * Schedules the reads that the engine has stopped as slow. The oldest one runs to its end. The others take turns on the
+ * remaining thread: a read that outlasts its time slice while another waits is preempted, and starts again once it is
+ * the oldest. So no number of reports can keep out a short read.
  */
 import type { Env } from "../../env/index.ts";
 import type { ReadOutcome } from "../file/messages.ts";
@@ -48,7 +49,11 @@ export class SlowReads {
     this.#threads = Array.from({ length: READERS_MAX }, () => new ReaderThread(options.env, options.connect));
   }
 
-  /** Runs a read until its call ends. @returns undefined if it got no view or lost it. The caller must then catch up and start again */
+  /**
+   * Runs a read until its call ends.
+   *
+   * @returns undefined if it got no view or lost it. The caller must then catch up and start again
+   */
   run(call: Pick<OpenCall, "onEnd">, read: SlowRead): Promise<ReadOutcome | undefined> {
     return new Promise((resolve) => {
       const job: Job = { ...read, resolve };

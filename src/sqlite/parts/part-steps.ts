@@ -1,6 +1,7 @@
 /**
- * A step of a command that is too large for one log entry: the command's seed, the byte 0x81 in place of the version, one byte with the kind, and an
- * offset in four bytes. A `part` continues with its data. Since 0.7.0, and only sent at version 3.
+ * A step of a command that is too large for one log entry: the command's seed, the byte 0x81 in place of the version,
+ * one byte with the kind, and an offset in four bytes. A `part` continues with its data. Since 0.7.0, and only sent at
+ * version 3.
  */
 import { SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";
@@ -8,7 +9,10 @@ import { bufferOf } from "../sql/pages.ts";
 export const FIRST_VERSION_WITH_PARTS = 3;
 /** The largest command. The state machine enforces it, so changing it needs a new version. */
 export const WRITE_BYTES_MAX = 16 * 1_024 * 1_024;
-/** `start` reserves memory, and `run` stands for the whole command, also inside a step of the writer lock. New kinds need a new version. */
+/**
+ * `start` reserves memory, and `run` stands for the whole command, also inside a step of the writer lock. New kinds
+ * need a new version.
+ */
 const KINDS = ["start", "part", "run", "drop"] as const;
 const MARK = 0x81;
 const HEAD_BYTES = SEED_BYTES + 6;

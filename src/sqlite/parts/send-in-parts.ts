@@ -1,4 +1,7 @@
-/** Sends a command that is too large for one log entry. Only its last step has an effect, so only that step can have an unknown outcome. */
+/**
+ * Sends a command that is too large for one log entry. Only its last step has an effect, so only that step can have an
+ * unknown outcome.
+ */
 import { type Env, LIMITS, MosaikError } from "../../env/index.ts";
 import type { Group } from "../../groups/index.ts";
 import type { OpenCall } from "../open-calls.ts";
@@ -27,7 +30,11 @@ export function lacksUpload(error: unknown): boolean {
   return MosaikError.is(error, "command-rejected") && error.details.reason === NO_UPLOAD;
 }
 
-/** Starts over until the call ends, if the group has dropped the parts. @param send - sends the last step like any write */
+/**
+ * Starts over until the call ends, if the group has dropped the parts.
+ *
+ * @param send - sends the last step like any write
+ */
 export async function sendInParts<T>(
   sender: PartSender,
   command: Uint8Array,

@@ -1,4 +1,7 @@
-/** The large commands that have not run yet, as part of the state machine. Changing one of their limits needs a new version. */
+/**
+ * The large commands that have not run yet, as part of the state machine. Changing one of their limits needs a new
+ * version.
+ */
 import { Rejection } from "../../env/index.ts";
 import { type DecodedPartStep, joinParts, WRITE_BYTES_MAX } from "./part-steps.ts";
 
@@ -26,7 +29,12 @@ export class Uploads {
     for (const [seed, { heardMs }] of this.#uploads) if (timeMs - heardMs >= UPLOAD_IDLE_MS) this.#uploads.delete(seed);
   }
 
-  /** Applies any step but `run`. @param holder - the process that holds the writer lock @throws Rejection */
+  /**
+   * Applies any step but `run`.
+   *
+   * @param holder - the process that holds the writer lock
+   * @throws Rejection
+   */
   apply({ kind, seed, offset, data }: DecodedPartStep, timeMs: number, holder: string | undefined): void {
     if (kind === "part") return this.#append(seed, offset, data, timeMs);
     this.#uploads.delete(seed);
@@ -39,7 +47,12 @@ export class Uploads {
     this.#uploads.set(seed, { totalBytes: offset, parts: [], receivedBytes: 0, heardMs: timeMs });
   }
 
-  /** Removes an upload. @returns its command @throws Rejection */
+  /**
+   * Removes an upload.
+   *
+   * @returns its command
+   * @throws Rejection
+   */
   take(seed: string): Uint8Array {
     const upload = this.#uploads.get(seed);
     if (upload === undefined || upload.receivedBytes < upload.totalBytes) throw new Rejection(NO_UPLOAD);

@@ -1,4 +1,7 @@
-/** Keeps a process's writes in order: while one is sent in parts, later ones wait until it has ended, because it may have to start over. */
+/**
+ * Keeps a process's writes in order: while one is sent in parts, later ones wait until it has ended, because it may
+ * have to start over.
+ */
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import type { OpenCall } from "../open-calls.ts";
 import { needsParts } from "./send-in-parts.ts";
@@ -16,7 +19,11 @@ export class WriteOrder {
   #waitingBytes = 0;
   #isSendingParts = false;
 
-  /** Calls `send` in the command's turn. @throws `overloaded` */
+  /**
+   * Calls `send` in the command's turn.
+   *
+   * @throws `overloaded`
+   */
   run<T>(call: OpenCall, command: Uint8Array, send: () => Promise<T>): Promise<T> {
     if (!this.#isSendingParts) return this.#start(command, send);
     if (this.#waitingBytes + command.length > WAITING_BYTES_MAX) return Promise.reject(overloaded());

@@ -11,7 +11,10 @@ export interface ColumnChange {
   readonly definition: string;
 }
 
-/** @returns undefined for any other statement. @throws SqlRefusal */
+/**
+ * @returns undefined for any other statement.
+ * @throws SqlRefusal
+ */
 export function parseColumnChange(sql: string, tokens: readonly Token[]): ColumnChange | undefined {
   const has = (at: number, word: string): boolean => tokens[at]?.word === word;
   const table = has(3, ".") ? 4 : 2;

@@ -1,6 +1,7 @@
 /**
- * Runs libsql's `ALTER COLUMN`. Rows or indexes that contradict their table's text would count as damage on all members. So the text changes only
- * while the table is empty: its rows wait in a temporary table, and SQLite checks, converts and indexes them when they return.
+ * Runs libsql's `ALTER COLUMN`. Rows or indexes that contradict their table's text would count as damage on all
+ * members. So the text changes only while the table is empty: its rows wait in a temporary table, and SQLite checks,
+ * converts and indexes them when they return.
  */
 import { type ColumnChange, replaceColumn } from "./alter-column-syntax.ts";
 import type { SqlConnection } from "./connection.ts";
@@ -18,7 +19,11 @@ const RESERVED_NAME = new SqlRefusal("not-allowed", `not authorized: ${RESERVED}
 
 const sqlError = (message: string): SqlRefusal => new SqlRefusal("sql", message, "SQLITE_ERROR");
 
-/** Has all of its effects or none, like any statement. @throws SqlRefusal */
+/**
+ * Has all of its effects or none, like any statement.
+ *
+ * @throws SqlRefusal
+ */
 export function alterColumn(db: SqlConnection, change: ColumnChange): void {
   db.own("SAVEPOINT mosaik_alter");
   const refusal = refusalOr(() => db.withOptions({ foreignKeys: false, triggers: false }, () => alter(db, change)));
@@ -69,7 +74,10 @@ function findTable(db: SqlConnection, { schema = "main", table }: ColumnChange):
   return { sql, hasRowid: isWithoutRowid === 0 };
 }
 
-/** Tries the new text on a temporary table, because SQLite could not load a schema that is invalid, or that implies other indexes. */
+/**
+ * Tries the new text on a temporary table, because SQLite could not load a schema that is invalid, or that implies
+ * other indexes.
+ */
 function checkDefinition(db: SqlConnection, table: string, sql: string, newSql: string): void {
   const before = fixedPartsOf(db, table, "main", sql);
   db.runPart(newSql.replace(/^create/i, "CREATE TEMP"));

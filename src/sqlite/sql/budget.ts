@@ -1,6 +1,7 @@
 /**
- * Stops a statement that takes too many steps, or too much memory, stack or disk. All members must stop the same statements, so only what a
- * statement asks for counts, and never what the host has left or what the connection has cached.
+ * Stops a statement that takes too many steps, or too much memory, stack or disk. All members must stop the same
+ * statements, so only what a statement asks for counts, and never what the host has left or what the connection has
+ * cached.
  */
 import type { Internals } from "./internals.ts";
 import { SqlRefusal } from "./outcome.ts";
@@ -15,25 +16,26 @@ const MEMORY_BYTES_MAX = 256 * MIB;
 /** Smaller blocks may belong to a cache. The limit on steps bounds their number. */
 const LARGE_BLOCK_BYTES = 256 * 1_024;
 /**
- * A step that copies a large value takes as long as many others, so the block that it allocates counts as steps. Only values may count, never what
- * the connection keeps: its blocks of pages and journal buffers are smaller than this, and the size of its hash tables is a power of two.
+ * A step that copies a large value takes as long as many others, so the block that it allocates counts as steps. Only
+ * values may count, never what the connection keeps: its blocks of pages and journal buffers are smaller than this, and
+ * the size of its hash tables is a power of two.
  */
 const CHARGED = { bytesMin: 168 * 1_024, bytesPerStep: 128 };
 /** All that compiling a statement allocates. Subqueries that use a column twice can double it at each level. */
 const COMPILE_BYTES_MAX = 64 * MIB;
 /**
- * SQLite has no limit for some chains of subqueries, or for the expressions that merging them builds. Those that fit in this much of its stack
- * take about half of the stack of Node's main thread.
+ * SQLite has no limit for some chains of subqueries, or for the expressions that merging them builds. Those that fit in
+ * this much of its stack take about half of the stack of Node's main thread.
  */
 const COMPILE_STACK_BYTES_MAX = 64 * 1_024;
 /**
- * FTS5 and R-tree run inner statements, whose number depends on what they have cached. So those have a separate limit, which is so high that it
- * stops only an endless one, such as indexing an endless view.
+ * FTS5 and R-tree run inner statements, whose number depends on what they have cached. So those have a separate limit,
+ * which is so high that it stops only an endless one, such as indexing an endless view.
  */
 const INNER_STEPS = { min: 100_000_000, perStep: 4 };
 /**
- * The limit for the work on large values, as `ValueCosts` estimates it. It is separate from the steps, and a lower `maxSteps` does not lower it, so
- * that the steps of a statement are the same in all versions.
+ * The limit for the work on large values, as `ValueCosts` estimates it. It is separate from the steps, and a lower
+ * `maxSteps` does not lower it, so that the steps of a statement are the same in all versions.
  */
 const VALUE_NS = { min: 2_500_000_000, perStep: 50 };
 /** Smaller blocks may be pages, or the scratch space that a connection allocates once. */
@@ -119,7 +121,11 @@ export class Budget {
     this.#temporaryBytesMax = temporaryBytesMax;
   }
 
-  /** Charges what SQLite does from now on to a new statement, or to none. @param statement - the one that runs */
+  /**
+   * Charges what SQLite does from now on to a new statement, or to none.
+   *
+   * @param statement - the one that runs
+   */
   enter(phase: Phase, statement: number): void {
     this.#statement = statement;
     this.#phase = phase;
@@ -130,7 +136,11 @@ export class Budget {
     if (this.#blocks.size > 0) this.#blocks.clear();
   }
 
-  /** Call it every `STEPS_PER_TICK` steps. The first call must come from an outermost statement. @returns whether to continue */
+  /**
+   * Call it every `STEPS_PER_TICK` steps. The first call must come from an outermost statement.
+   *
+   * @returns whether to continue
+   */
   tick(): boolean {
     const { stackBytes } = this.#box;
     this.#outerStackBytes ??= stackBytes;
@@ -144,7 +154,9 @@ export class Budget {
     return this.#hasStepsLeft();
   }
 
-  /** Stops a read if `shouldStop` asks for it. Call it for each page too, because `count(*)` scans a table in one step. */
+  /**
+   * Stops a read if `shouldStop` asks for it. Call it for each page too, because `count(*)` scans a table in one step.
+   */
   checkStop(): void {
     if (this.#phase === "running" && this.shouldStop?.() === true) this.#interrupt(STOPPED);
   }

@@ -1,4 +1,7 @@
-/** The limits, modules and functions of a connection. They decide which statements fail, so changing one needs a new version of the commands. */
+/**
+ * The limits, modules and functions of a connection. They decide which statements fail, so changing one needs a new
+ * version of the commands.
+ */
 import { PAGE_BYTES } from "./pages.ts";
 import type { RandomBytes, Sandbox } from "./sandbox.ts";
 import { NS_PER_BYTE } from "./value-costs.ts";
@@ -17,7 +20,10 @@ export const PRAGMAS: readonly string[] = [
   "foreign_keys=ON",
 ];
 
-/** With the `Budget`, they keep the deepest statement within the smallest stack, that of Node's main thread. Others keep their defaults. */
+/**
+ * With the `Budget`, they keep the deepest statement within the smallest stack, that of Node's main thread. Others keep
+ * their defaults.
+ */
 const LIMITS = {
   length: { id: 0, value: VALUE_BYTES_MAX },
   sqlLength: { id: 1, value: VALUE_BYTES_MAX },
@@ -27,7 +33,10 @@ const LIMITS = {
 const SQL_BYTES_BEFORE_VERSION_3 = 1_024 * 1_024;
 /** The others, such as `dbstat` and `sqlite_stmt`, show the connection or the raw file. */
 export const MODULES: readonly string[] = ["fts5", "fts5vocab", "rtree", "rtree_i32"];
-/** `defensive` makes the schema table and the inner tables of FTS5 and R-tree read-only, so that no statement can damage the file. */
+/**
+ * `defensive` makes the schema table and the inner tables of FTS5 and R-tree read-only, so that no statement can damage
+ * the file.
+ */
 export const OPTIONS = { foreignKeys: 1002, triggers: 1003, defensive: 1010, writableSchema: 1011 } as const;
 export type OptionName = keyof typeof OPTIONS;
 const UTF8_INNOCUOUS = 0x200001;
@@ -60,7 +69,11 @@ export function configure(box: Sandbox, db: number, random: RandomBytes): void {
   });
 }
 
-/** Sets the longest statement, which also limits those that SQLite generates. @param version - of the command that starts, if any */
+/**
+ * Sets the longest statement, which also limits those that SQLite generates.
+ *
+ * @param version - of the command that starts, if any
+ */
 export function limitSqlLength(box: Sandbox, db: number, version?: number): void {
   const { id, value } = LIMITS.sqlLength;
   box.c.sqlite3_limit(db, id, version !== undefined && version < 3 ? SQL_BYTES_BEFORE_VERSION_3 : value);

@@ -1,6 +1,9 @@
 import { SqlRefusal, type Table } from "./outcome.ts";
 
-/** Rejects a drop that cascades, in version 2. Tools rebuild a table by dropping it, and often fail to turn foreign keys off first. */
+/**
+ * Rejects a drop that cascades, in version 2. Tools rebuild a table by dropping it, and often fail to turn foreign keys
+ * off first.
+ */
 export class DropGuard {
   readonly #abort: () => void;
   /** Set while a `DROP TABLE` runs that must not change other tables. */

@@ -1,4 +1,6 @@
-/** The `sqlite3_vfs` of a sandbox. It needs no locks, because the data directory has one, and a file has one connection. */
+/**
+ * The `sqlite3_vfs` of a sandbox. It needs no locks, because the data directory has one, and a file has one connection.
+ */
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
 import { PAGE_BYTES } from "./pages.ts";
 import type { Native, Sandbox } from "./sandbox.ts";
@@ -6,7 +8,10 @@ import type { Native, Sandbox } from "./sandbox.ts";
 const CODES = { ok: 0, ioError: 10, notFound: 12, full: 13, shortRead: 522 } as const;
 const POWERSAFE_OVERWRITE = 0x1000;
 const OPEN_SUBJOURNAL = 0x2000;
-/** SQLite keeps this much of an undo file in memory until it first needs more, so only the rest is the same on all members. */
+/**
+ * SQLite keeps this much of an undo file in memory until it first needs more, so only the rest is the same on all
+ * members.
+ */
 const UNDO_BYTES_IN_MEMORY = 64 * 1_024;
 const UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000n;
 const NAME_BYTES_MAX = 256;
@@ -23,12 +28,18 @@ interface OpenFile {
   readonly name: string;
   /** The size so far, if this is a file of a sort or an intermediate result, which counts against its statement. */
   chargedBytes: number | undefined;
-  /** How far the running command has written it, if this is a sub-journal: the old pages that undo a statement or a savepoint. */
+  /**
+   * How far the running command has written it, if this is a sub-journal: the old pages that undo a statement or a
+   * savepoint.
+   */
   undoBytes: number | undefined;
 }
 
 export class SqliteFileSystem {
-  /** The size of the open files of sorts, intermediate results and temporary tables, and what the running command has written to undo files. */
+  /**
+   * The size of the open files of sorts, intermediate results and temporary tables, and what the running command has
+   * written to undo files.
+   */
   temporaryBytes = 0;
   /** An undo file takes space until `emptyUndoFiles`, because SQLite keeps it open and never truncates it. */
   hasLargeUndoFile = false;
@@ -93,7 +104,8 @@ export class SqliteFileSystem {
       this.hasLargeUndoFile = true;
     }
     open.file.write(bytes, at);
-    // A new journal has drawn its salts from the generator that also picks rowids, and members start their journals at different commands.
+    // A new journal has drawn its salts from the generator that also picks rowids, and members start their journals at
+    // different commands.
     if (at === 0 && open.name.endsWith(journalOf(""))) this.#box.c.sqlite3_randomness(0, 0);
     return CODES.ok;
   }

@@ -1,4 +1,7 @@
-/** Foreign keys are off during a migration, so this checks them afterwards. Since version 2, it reads only the tables that the script could break. */
+/**
+ * Foreign keys are off during a migration, so this checks them afterwards. Since version 2, it reads only the tables
+ * that the script could break.
+ */
 import type { ScriptObserver, SqlConnection } from "./connection.ts";
 import { SqlRefusal, type Value } from "./outcome.ts";
 import { FOREIGN_KEY_FAILED } from "./result-codes.ts";
@@ -61,8 +64,8 @@ export class ChangedTables implements ScriptObserver {
 type Orphans = Map<string, ForeignKey & { readonly count: number }>;
 
 /**
- * Counts the rows without a parent, for each foreign key from or to one of these columns. `foreign_key_check` would need the parents' unique
- * indexes, which drizzle-kit drops before it alters a column.
+ * Counts the rows without a parent, for each foreign key from or to one of these columns. `foreign_key_check` would
+ * need the parents' unique indexes, which drizzle-kit drops before it alters a column.
  */
 export function countOrphans(db: SqlConnection, table: string, columns: readonly string[]): Orphans {
   const orphans: Orphans = new Map();

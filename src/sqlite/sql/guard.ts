@@ -1,4 +1,7 @@
-/** SQLite's authorizer. It denies what would differ between members or not survive a restart, and notes what a statement does. */
+/**
+ * SQLite's authorizer. It denies what would differ between members or not survive a restart, and notes what a statement
+ * does.
+ */
 
 /** Who runs a statement: the engine, a read on this member alone, a command on all members, or a migration. */
 export type Mode = "own" | "read" | "command" | "migration";
@@ -7,7 +10,10 @@ export type Mode = "own" | "read" | "command" | "migration";
 export class Traits {
   /** Includes the statistics, which SQLite loads with the schema. */
   changesSchema = false;
-  /** It is a `CREATE INDEX` with a name that is not reserved, so no check has to compare the whole schema before and after. */
+  /**
+   * It is a `CREATE INDEX` with a name that is not reserved, so no check has to compare the whole schema before and
+   * after.
+   */
   onlyAddsIndex = false;
   changesRows = false;
   isPragma = false;

@@ -62,7 +62,10 @@ export class Internals {
     return this.#box.word(this.#pager + PAGER.pages);
   }
 
-  /** The pages that existed at the outermost savepoint, and were changed or reused since. No cache and no earlier write affects this. */
+  /**
+   * The pages that existed at the outermost savepoint, and were changed or reused since. No cache and no earlier write
+   * affects this.
+   */
   get rewrittenPages(): number {
     const box = this.#box;
     const pager = this.#pager;
@@ -70,17 +73,28 @@ export class Internals {
     return this.#sizeOf(box.word(box.word(pager + PAGER.savepoints) + SAVEPOINT_PAGES));
   }
 
-  /** Unlike `sqlite3_interrupt`, it can be undone. SQLite would keep the flag for as long as an R-tree has a row open, and could not roll back. */
+  /**
+   * Unlike `sqlite3_interrupt`, it can be undone. SQLite would keep the flag for as long as an R-tree has a row open,
+   * and could not roll back.
+   */
   setInterrupted(isInterrupted: boolean): void {
     this.#box.setWord(this.#db + CONNECTION.isInterrupted, Number(isInterrupted));
   }
 
-  /** `SELECT words FROM words` returns the number of cursors so far. @param fts5 - the address of its state */
+  /**
+   * `SELECT words FROM words` returns the number of cursors so far.
+   *
+   * @param fts5 - the address of its state
+   */
   resetFts5Cursors(fts5: number): void {
     this.#box.bytes.writeBigInt64LE(0n, fts5 + FTS5_CURSORS);
   }
 
-  /** Removes these pages from the cache, so that SQLite reads them again. @throws if any page is in use */
+  /**
+   * Removes these pages from the cache, so that SQLite reads them again.
+   *
+   * @throws if any page is in use
+   */
   evictPages(numbers: Iterable<number>): void {
     const box = this.#box;
     const cache = box.word(this.#pager + PAGER.cache);
@@ -122,7 +136,10 @@ export class Internals {
 /** Called after a function has run. `args` is the address of a list of values, and `result` that of a value. */
 export type CallObserver = (args: number, count: number, result: number) => void;
 
-/** Lets an observer see the calls of SQLite's built-in functions. `json_each` stands for all table-valued functions, and has no result. */
+/**
+ * Lets an observer see the calls of SQLite's built-in functions. `json_each` stands for all table-valued functions, and
+ * has no result.
+ */
 export function observeFunctions(box: Sandbox, observerOf: (name: string) => CallObserver | undefined): void {
   const table = box.c.__indirect_function_table;
   const observed = new Map<number, { readonly run: Native; readonly observe: CallObserver }>();
@@ -149,7 +166,9 @@ export function observeFunctions(box: Sandbox, observerOf: (name: string) => Cal
   box.setWord(JSON_EACH_FILTER_AT, observedFilter);
 }
 
-/** The length of a text, or with `orBlob` also of a blob, or else 0. Unlike `sqlite3_value_bytes`, it converts nothing. */
+/**
+ * The length of a text, or with `orBlob` also of a blob, or else 0. Unlike `sqlite3_value_bytes`, it converts nothing.
+ */
 export function lengthOf(box: Sandbox, value: number, orBlob = true): number {
   const wanted = orBlob ? VALUE.isText | VALUE.isBlob : VALUE.isText;
   return (box.word(value + VALUE.flags) & wanted) === 0 ? 0 : box.word(value + VALUE.length);

@@ -1,4 +1,7 @@
-/** `last_insert_rowid()`. Each command starts without one, so a write that relies on an earlier call's insert would store 0. */
+/**
+ * `last_insert_rowid()`. Each command starts without one, so a write that relies on an earlier call's insert would
+ * store 0.
+ */
 import { defineFunction } from "./configure.ts";
 import type { Rowid } from "./outcome.ts";
 import type { Sandbox } from "./sandbox.ts";

@@ -1,4 +1,7 @@
-/** Rewrites the statements that list what a database has, so that they show neither mosaik's tables nor anything that differs between members. */
+/**
+ * Rewrites the statements that list what a database has, so that they show neither mosaik's tables nor anything that
+ * differs between members.
+ */
 import { MODULES } from "./configure.ts";
 import { nameOf, type Token } from "./tokens.ts";
 
@@ -34,7 +37,11 @@ export function queryForPragma(tokens: readonly Token[], hidesOwnTables: boolean
   return `SELECT * FROM ${name} WHERE ${isVisible("name")}${isOfMain ? " AND schema = 'main'" : ""}`;
 }
 
-/** Replaces each listing that a statement reads with a subquery. @returns undefined if it reads none */
+/**
+ * Replaces each listing that a statement reads with a subquery.
+ *
+ * @returns undefined if it reads none
+ */
 export function rewriteListings(sql: string, tokens: readonly Token[], hidesOwnTables: boolean): string | undefined {
   const wordAt = (at: number): string => tokens[at]?.word ?? "";
   const textOf = (first: number, last: number): string => sql.slice(tokens[first]?.at, tokens[last]?.end);

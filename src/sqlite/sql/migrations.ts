@@ -4,7 +4,11 @@ import type { SqlConnection } from "./connection.ts";
 import { ChangedTables, checkAllForeignKeys } from "./foreign-key-check.ts";
 import { SqlRefusal, type Table, type Value } from "./outcome.ts";
 
-/** Every member sends the migrations that it finds missing, so only the first copy runs. @throws SqlRefusal */
+/**
+ * Every member sends the migrations that it finds missing, so only the first copy runs.
+ *
+ * @throws SqlRefusal
+ */
 export function migrate(db: SqlConnection, { version, migration, statements }: SqlCommand): Table[] {
   const { sql: script, params: baseline } = statements[0] as Statement;
   const digest = digestOfMigration(script);
@@ -26,7 +30,10 @@ export function migrate(db: SqlConnection, { version, migration, statements }: S
   return [];
 }
 
-/** Records the migrations that an imported file already has. They are one command, so that no member finds only some and runs the rest. */
+/**
+ * Records the migrations that an imported file already has. They are one command, so that no member finds only some and
+ * runs the rest.
+ */
 function recordBaseline(db: SqlConnection, digests: readonly Value[], applied: readonly Value[]): Table[] {
   if (db.own("SELECT 1 FROM _mosaik_migrations WHERE number = 0").length === 0)
     throw new SqlRefusal("migration", "`baseline` applies only to an imported file");

@@ -1,10 +1,11 @@
 /** The table of the outbox, and the statements on it. */
 
 /**
- * The script that creates the outbox's table. A database from `defineDatabase` does not need it. If you open one by name,
- * append it to `migrations` once: its text never changes.
+ * The script that creates the outbox's table. A database from `defineDatabase` does not need it. If you open one by
+ * name, append it to `migrations` once: its text never changes.
  *
- * A row is a message: `queue` is `GROUP/QUEUE`, and `options` is JSON. `value` is a blob in the queue's encoding, or JSON if your own SQL inserts it.
+ * A row is a message: `queue` is `GROUP/QUEUE`, and `options` is JSON. `value` is a blob in the queue's encoding, or
+ * JSON if your own SQL inserts it.
  */
 export const OUTBOX_MIGRATION: string = `CREATE TABLE IF NOT EXISTS mosaik_outbox (
   id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -34,7 +35,8 @@ export interface OutboxRow {
 export const FIND_TABLE = "SELECT 1 FROM sqlite_schema WHERE name = 'mosaik_outbox'";
 export const INSERT = "INSERT INTO mosaik_outbox (queue, value, options) VALUES (?, ?, ?)";
 export const FIRST_KEY = "SELECT key FROM mosaik_outbox WHERE queue = ? ORDER BY id LIMIT 1";
-// The outbox keeps its counters in `sqlite_sequence`, which exists wherever its table does, so they need no migration. SQLite ignores the extra rows.
+// The outbox keeps its counters in `sqlite_sequence`, which exists wherever its table does, so they need no migration.
+// SQLite ignores the extra rows.
 export const READ_COUNT = "SELECT seq FROM sqlite_sequence WHERE name = ?";
 /** The parameters are the counter's name, its new value, and its name again. */
 export const RAISE_COUNT = `REPLACE INTO sqlite_sequence (rowid, name, seq)

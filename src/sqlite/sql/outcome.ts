@@ -1,4 +1,6 @@
-/** How a statement can end: with rows, with a rejection that all members share, or with a failure of this member alone. */
+/**
+ * How a statement can end: with rows, with a rejection that all members share, or with a failure of this member alone.
+ */
 import type { Value } from "../types.ts";
 
 export type { Value };
@@ -23,13 +25,18 @@ export type Rowid = number | bigint;
 
 export interface Tables {
   readonly tables: readonly Table[];
-  /** If the statements of a transaction were run again: the `lastRowid` of each, which may differ from the first time. */
+  /**
+   * If the statements of a transaction were run again: the `lastRowid` of each, which may differ from the first time.
+   */
   readonly rowids?: readonly Rowid[] | undefined;
 }
 
 export type SqlOutcome = Tables | SqlRefusal;
 
-/** SQLite rejected a statement. That is a fact about the data, and the same on all members. It is no `Error`, so that it can cross threads. */
+/**
+ * SQLite rejected a statement. That is a fact about the data, and the same on all members. It is no `Error`, so that it
+ * can cross threads.
+ */
 export class SqlRefusal {
   readonly reason: string;
   readonly message: string;
@@ -49,7 +56,10 @@ export class SqlRefusal {
   }
 }
 
-/** This member's disk, file or memory has failed, which says nothing about the statement. The connection must be dropped. */
+/**
+ * This member's disk, file or memory has failed, which says nothing about the statement. The connection must be
+ * dropped.
+ */
 export class HostFailure extends Error {
   isCorruption = false;
 }

@@ -1,4 +1,7 @@
-/** The layout of a database file. It is SQLite's, with a trailer in each page's reserved bytes: the page's number, four spare bytes, and a CRC-32. */
+/**
+ * The layout of a database file. It is SQLite's, with a trailer in each page's reserved bytes: the page's number, four
+ * spare bytes, and a CRC-32.
+ */
 import { crc32 } from "node:zlib";
 import type { SyncFile } from "../../storage/index.ts";
 
@@ -40,7 +43,11 @@ export function setJournalMode(firstPage: Buffer, mode: number): void {
   firstPage.fill(mode, HEADER.journalMode, HEADER.journalMode + 2);
 }
 
-/** Fills `into` with whole pages, starting with page `first`. @throws Corruption */
+/**
+ * Fills `into` with whole pages, starting with page `first`.
+ *
+ * @throws Corruption
+ */
 export function readPages(file: SyncFile, first: number, into: Buffer): Buffer {
   if (file.read(into, (first - 1) * PAGE_BYTES) < into.length) throw new Corruption("is truncated");
   for (let at = 0, number = first; at < into.length; at += PAGE_BYTES, number++) {
@@ -50,14 +57,22 @@ export function readPages(file: SyncFile, first: number, into: Buffer): Buffer {
   return into;
 }
 
-/** Reads any range within the file, and verifies the pages that it touches. @throws Corruption */
+/**
+ * Reads any range within the file, and verifies the pages that it touches.
+ *
+ * @throws Corruption
+ */
 export function readVerified(file: SyncFile, from: number, to: number): Buffer {
   const skipped = Math.floor(from / PAGE_BYTES);
   const pages = Buffer.alloc((Math.ceil(to / PAGE_BYTES) - skipped) * PAGE_BYTES);
   return readPages(file, skipped + 1, pages).subarray(from - skipped * PAGE_BYTES, to - skipped * PAGE_BYTES);
 }
 
-/** The size of the file according to its header. @throws Corruption if the file is shorter */
+/**
+ * The size of the file according to its header.
+ *
+ * @throws Corruption if the file is shorter
+ */
 export function verifiedSize(file: SyncFile): number {
   const bytes = readVerified(file, 0, HEADER.end).readUInt32BE(HEADER.pages) * PAGE_BYTES;
   if (file.size() < bytes) throw new Corruption("is truncated");

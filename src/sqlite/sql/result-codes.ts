@@ -2,7 +2,10 @@
 import { NO_LAST_ROWID } from "./last-rowid.ts";
 import { HostFailure, SqlRefusal } from "./outcome.ts";
 
-/** By the extended code if it is listed, or else the primary one: the name without `SQLITE_`, and the reason unless that is `sql`. */
+/**
+ * By the extended code if it is listed, or else the primary one: the name without `SQLITE_`, and the reason unless that
+ * is `sql`.
+ */
 const CODES: Readonly<Record<number, readonly [name: string, reason?: string]>> = {
   1: ["ERROR"],
   4: ["ABORT"],
@@ -38,7 +41,10 @@ const CODES: Readonly<Record<number, readonly [name: string, reason?: string]>> 
 const [IOERR, CORRUPT, CANTOPEN, NOTADB, CORRUPT_VTAB] = [10, 11, 14, 26, 267];
 
 export const FOREIGN_KEY_FAILED = "FOREIGN KEY constraint failed";
-/** Violations that SQLite reports with a code that does not name them: those of `RESTRICT`, an R-tree, an added column and our own function. */
+/**
+ * Violations that SQLite reports with a code that does not name them: those of `RESTRICT`, an R-tree, an added column
+ * and our own function.
+ */
 const UNNAMED_VIOLATIONS: readonly (readonly [code: string, start: string, reason: string])[] = [
   ["SQLITE_CONSTRAINT_TRIGGER", FOREIGN_KEY_FAILED, "foreign-key"],
   ["SQLITE_CONSTRAINT", "UNIQUE constraint failed", "unique"],
@@ -50,7 +56,8 @@ const UNNAMED_VIOLATIONS: readonly (readonly [code: string, start: string, reaso
 export function errorOf(code: number, message: string): SqlRefusal | HostFailure {
   const primary = code & 0xff;
   if (primary === IOERR || primary === CANTOPEN) return new HostFailure(message);
-  // The application can break an index of FTS5, for example by deleting the wrong text. It is then broken on all members.
+  // The application can break an index of FTS5, for example by deleting the wrong text. It is then broken on all
+  // members.
   const isCorruption = (primary === CORRUPT && code !== CORRUPT_VTAB) || primary === NOTADB;
   if (isCorruption) return Object.assign(new HostFailure(message), { isCorruption });
   const [name, reason = "sql"] = CODES[code] ?? CODES[primary] ?? ["ERROR"];

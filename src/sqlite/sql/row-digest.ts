@@ -1,4 +1,7 @@
-/** A cheap digest of the rows that SQLite writes. It detects a member that differs by accident, and is no defence against a malicious one. */
+/**
+ * A cheap digest of the rows that SQLite writes. It detects a member that differs by accident, and is no defence
+ * against a malicious one.
+ */
 import type { Sandbox } from "./sandbox.ts";
 import { TYPE } from "./values.ts";
 
@@ -27,7 +30,11 @@ export class RowDigest {
     this.#out = box.c.malloc(8);
   }
 
-  /** Call it from the pre-update hook. @param table - the address of its name */
+  /**
+   * Call it from the pre-update hook.
+   *
+   * @param table - the address of its name
+   */
   addRow(action: number, table: number, oldRowid: bigint, newRowid: bigint): void {
     const { c, bytes } = this.#box;
     const isDelete = action === DELETE;

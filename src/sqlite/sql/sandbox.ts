@@ -1,4 +1,7 @@
-/** One instance of SQLite's WebAssembly build. It can call only the functions here, so it cannot see the host's clock, time zone or randomness. */
+/**
+ * One instance of SQLite's WebAssembly build. It can call only the functions here, so it cannot see the host's clock,
+ * time zone or randomness.
+ */
 
 import type { SyncFiles } from "../../storage/index.ts";
 import { Budget } from "./budget.ts";
@@ -14,7 +17,10 @@ export const compile = (bytes: Uint8Array): object => new Wasm.Module(bytes);
 const WASM_PAGE_BYTES = 65_536;
 /** From 16 MiB to 2 GiB, in steps of at least 4 MiB. The `Budget` keeps statements far below the maximum. */
 const PAGES = { initial: 256, maximum: 32_768, spare: 64 };
-/** The build's own stack has 512 KiB, and overflows silently into its data. This one costs memory only as far as it is used. */
+/**
+ * The build's own stack has 512 KiB, and overflows silently into its data. This one costs memory only as far as it is
+ * used.
+ */
 const STACK_BYTES = 4 * 1_024 * 1_024;
 const CANARY = Buffer.alloc(2_048, "canary");
 

@@ -100,8 +100,8 @@ export class SchemaTracker {
   }
 
   /**
-   * A schema that was changed in place can differ from one that is loaded from the file, for example in its statistics, and so can the plans.
-   * So after each change, the connection loads it as a restarted one would.
+   * A schema that was changed in place can differ from one that is loaded from the file, for example in its statistics,
+   * and so can the plans. So after each change, the connection loads it as a restarted one would.
    */
   loadIfStale(): void {
     if (!this.#isStale) return;
@@ -114,7 +114,8 @@ export class SchemaTracker {
     this.#virtualTables = objects.filter(([, type]) => type === "table").length;
     const imitating = `SELECT name FROM ${this.#schema} WHERE type = 'trigger' AND instr(sql, ?)`;
     this.#imitatingTriggers = this.#options.own(imitating, [FOREIGN_KEY_FAILED]).flat() as string[];
-    // SQLite works out the columns of a view at its first use, and then needs less stack for it. So no use may be the first.
+    // SQLite works out the columns of a view at its first use, and then needs less stack for it. So no use may be the
+    // first.
     const fails = ([name]: Value[]): boolean => !this.#options.compiles(`SELECT * FROM ${quote(String(name))}`);
     for (let left = objects, count = 0; left.length !== count; left = left.filter(fails)) count = left.length;
     this.#isStale = false;

@@ -1,6 +1,7 @@
 /**
- * Stops a command that needs more disk space than its sender had. A new page takes space in the journal and in the file. A changed page takes
- * it in the journal, and in an undo file for each statement that changes it. Only the command and the data count, and they are checked at the same points on every member.
+ * Stops a command that needs more disk space than its sender had. A new page takes space in the journal and in the
+ * file. A changed page takes it in the journal, and in an undo file for each statement that changes it. Only the
+ * command and the data count, and they are checked at the same points on every member.
  */
 import type { Internals } from "./internals.ts";
 import { SqlRefusal } from "./outcome.ts";
@@ -38,7 +39,11 @@ export class SpaceLimit {
     return this.#roomBytes >= 2 * COPIES_OF_PAGE * this.#pagesBefore * PAGE_BYTES;
   }
 
-  /** Starts a command, which must have the outermost savepoint, or a read. @param spaceBytes - for the file and the command */
+  /**
+   * Starts a command, which must have the outermost savepoint, or a read.
+   *
+   * @param spaceBytes - for the file and the command
+   */
   reset(spaceBytes = Number.POSITIVE_INFINITY): void {
     this.#pagesBefore = this.#internals.pages;
     this.#spaceBytes = spaceBytes;

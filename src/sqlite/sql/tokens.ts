@@ -1,4 +1,7 @@
-/** The tokens of a statement that mosaik rewrites or runs itself. They decide a command's effect, so changing them needs a new version. */
+/**
+ * The tokens of a statement that mosaik rewrites or runs itself. They decide a command's effect, so changing them needs
+ * a new version.
+ */
 import { firstWordsOf, tokensOf } from "../text/index.ts";
 
 export interface Token {
@@ -18,8 +21,8 @@ export const hasInterceptedStart = (sql: string): boolean =>
   /\b(alter|drop|pragma)\b/i.test(sql) && /^(alter|drop|pragma)$/.test(firstWordsOf(sql, 1)[0] ?? "");
 
 /**
- * Whether version 3 may have to run or rewrite the statement. Words inside of values must not count, because the tokens of a bulk insert could
- * exhaust the memory of all members.
+ * Whether version 3 may have to run or rewrite the statement. Words inside of values must not count, because the tokens
+ * of a bulk insert could exhaust the memory of all members.
  */
 export function mayBeIntercepted(sql: string): boolean {
   if (hasInterceptedStart(sql)) return true;

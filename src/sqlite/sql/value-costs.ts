@@ -1,6 +1,7 @@
 /**
- * Estimates the time that SQLite's functions spend on large values, because a call is one step whatever its arguments are. An estimate depends
- * only on the values. It is in nanoseconds of a fast CPU and errs low, so that a statement which takes a few seconds is not stopped.
+ * Estimates the time that SQLite's functions spend on large values, because a call is one step whatever its arguments
+ * are. An estimate depends only on the values. It is in nanoseconds of a fast CPU and errs low, so that a statement
+ * which takes a few seconds is not stopped.
  */
 import { type CallObserver, dataOf, lengthOf, observeFunctions } from "./internals.ts";
 import type { Sandbox } from "./sandbox.ts";

@@ -1,11 +1,17 @@
-/** How much work a command may do. A migration may do more, and since version 3, so may a connection's write that looks like one. */
+/**
+ * How much work a command may do. A migration may do more, and since version 3, so may a connection's write that looks
+ * like one.
+ */
 import { firstWordsOf } from "../text/index.ts";
 import { type Limits, TEMPORARY_BYTES_MAX } from "./budget.ts";
 import type { SqlCommand } from "./command-format.ts";
 import type { SqlConnection } from "./connection.ts";
 import { PAGE_BYTES } from "./pages.ts";
 
-/** An index on a large table cannot be built in parts, and takes minutes. An endless migration of a small database still ends in seconds. */
+/**
+ * An index on a large table cannot be built in parts, and takes minutes. An endless migration of a small database still
+ * ends in seconds.
+ */
 const MIGRATION_STEPS = { min: 100_000_000, perByte: 100, max: 20_000_000_000 };
 const TEMPORARY_BYTES_MIN = 32 * 1_024 * 1_024;
 const SCHEMA_WORD = /^(create|alter|drop|reindex)$/;

@@ -1,4 +1,7 @@
-/** Reads SQL without SQLite: its words, where statements end, and the names of parameters. It takes linear time, and the CLI uses it too. */
+/**
+ * Reads SQL without SQLite: its words, where statements end, and the names of parameters. It takes linear time, and the
+ * CLI uses it too.
+ */
 
 const WORD = String.raw`[\w$\u0080-\uffff]`;
 /** A doubled quote reads as two adjacent tokens, which is good enough here. Only the group is not a comment. */
@@ -21,7 +24,10 @@ interface Token {
   readonly at: number;
 }
 
-/** Skips comments. The effect of a command depends on these tokens, so changing them needs a new version of the commands. */
+/**
+ * Skips comments. The effect of a command depends on these tokens, so changing them needs a new version of the
+ * commands.
+ */
 export function* tokensOf(sql: string): Generator<Token, void, void> {
   for (const { 1: text, index: at } of sql.matchAll(TOKEN)) if (text !== undefined) yield { text, at };
 }
@@ -41,7 +47,9 @@ export function boundaryOf(sql: string): Boundary | undefined {
   return END.test(text) ? { type: text.startsWith("rollback") ? "rollback" : "commit" } : undefined;
 }
 
-/** @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments */
+/**
+ * @returns the statements that end with a semicolon, and the text after them, which is empty if it has only comments
+ */
 export function splitScript(script: string): { readonly statements: string[]; readonly rest: string } {
   const statements: string[] = [];
   for (const [from, to] of statementSpansOf(script)) {
@@ -51,7 +59,10 @@ export function splitScript(script: string): { readonly statements: string[]; re
   return { statements, rest: "" };
 }
 
-/** Yields the offsets of each statement's first token and of its semicolon, or the script's length if the last statement has none. */
+/**
+ * Yields the offsets of each statement's first token and of its semicolon, or the script's length if the last statement
+ * has none.
+ */
 export function* statementSpansOf(script: string): Generator<readonly [from: number, to: number], void, void> {
   let [from, start, ending] = [-1, "", ""];
   for (const { text, at } of tokensOf(script)) {

@@ -15,7 +15,10 @@ const INCREMENTAL_VACUUM = new RegExp(
 /** One more than the longest of these statements has. */
 const WORDS_MAX = 9;
 
-/** @param sql - a single statement @returns undefined for any other statement, including `VACUUM INTO` */
+/**
+ * @param sql - a single statement
+ * @returns undefined for any other statement, including `VACUUM INTO`
+ */
 export function upkeepOf(sql: string): Upkeep | undefined {
   const text = firstWordsOf(sql, WORDS_MAX).join(" ");
   if (ANALYZE.test(text)) return "analyze";
@@ -24,8 +27,8 @@ export function upkeepOf(sql: string): Upkeep | undefined {
 }
 
 /**
- * Removes `VACUUM` and `PRAGMA incremental_vacuum` from a migration. Databases store the digest of the remaining text, so that text must never
- * change for a script that members accept.
+ * Removes `VACUUM` and `PRAGMA incremental_vacuum` from a migration. Databases store the digest of the remaining text,
+ * so that text must never change for a script that members accept.
  */
 export function removeVacuums(script: string): { readonly sql: string; readonly removed: readonly Upkeep[] } {
   const removed: Upkeep[] = [];

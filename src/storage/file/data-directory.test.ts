@@ -51,7 +51,10 @@ async function withFolder(play: (root: string) => Promise<void>): Promise<void> 
   }
 }
 
-/** Until it is taken: what the store does after a refusal is done between two tries. The first call looks whether the files are there. */
+/**
+ * Until it is taken: what the store does after a refusal is done between two tries. The first call looks whether the
+ * files are there.
+ */
 async function persist(store: Storage, entries: readonly Entry[]): Promise<void> {
   for (;;) {
     try {

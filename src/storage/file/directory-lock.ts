@@ -6,8 +6,9 @@
  * process, and is deleted. If two processes start concurrently, the later one to listen always finds the other, so
  * they never both hold the directory. At worst, both back off and retry.
  *
- * The kernel closes the socket of a killed process. A paused one keeps it (see `lock-owner.ts`). Containers that share the
- * directory see each other's sockets, because a socket file belongs to the file system and not to a network namespace.
+ * The kernel closes the socket of a killed process. A paused one keeps it (see `lock-owner.ts`). Containers that share
+ * the directory see each other's sockets, because a socket file belongs to the file system and not to a network
+ * namespace.
  *
  * A full disk may have no space for the socket file, so a spare file that was created earlier is deleted to free
  * some. With neither free space nor a spare file there is no lock, and the process does not start.
@@ -45,7 +46,9 @@ const ZEROS = new Uint8Array(4096);
 /** Number of attempts to lock. Two processes that start concurrently both back off and retry. */
 const ATTEMPTS = 4;
 const PAUSE_MS = { from: 20, to: 120 };
-/** The locks of this process, with the device and inode of their directories. A hot reload evaluates this module again. */
+/**
+ * The locks of this process, with the device and inode of their directories. A hot reload evaluates this module again.
+ */
 const HELD = shareAcrossCopies("directory-locks", new Map<object, string>());
 
 export interface DirectoryLock {
@@ -368,8 +371,8 @@ function closeServer(server: Server): Promise<void> {
 }
 
 /**
- * Only the native `realpath` resolves 8.3 names and `subst` drives, but it fails on some RAM disks. Versions up to 0.3.0
- * use only the other one, so there is a pipe for each.
+ * Only the native `realpath` resolves 8.3 names and `subst` drives, but it fails on some RAM disks. Versions up to
+ * 0.3.0 use only the other one, so there is a pipe for each.
  */
 async function lockPipes({ directory, locked, listen }: SocketLockOptions): Promise<HeldSocket> {
   const paths = new Set<string>();

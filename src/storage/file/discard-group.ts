@@ -4,8 +4,8 @@ import { listOf } from "./list-stored-groups.ts";
 import { ASIDE, GROUPS, LOST, STAGED } from "./store-folder.ts";
 
 /**
- * The folders with an entry for each group. The order makes a crash harmless: a node would use a successor that has no store, but sets such a
- * database aside, and forms no empty group while `lost` has its mark.
+ * The folders with an entry for each group. The order makes a crash harmless: a node would use a successor that has no
+ * store, but sets such a database aside, and forms no empty group while `lost` has its mark.
  */
 export const GROUP_FOLDERS = [STAGED, GROUPS, "databases", LOST];
 
@@ -18,7 +18,11 @@ export interface GroupFolders {
   readonly hasCopyAside: boolean;
 }
 
-/** Changes nothing. @throws errors of the file system */
+/**
+ * Changes nothing.
+ *
+ * @throws errors of the file system
+ */
 export async function findGroupFolders(files: FileSystem, directory: string, group: string): Promise<GroupFolders> {
   const folders: string[] = [];
   for (const kind of GROUP_FOLDERS)
@@ -53,8 +57,8 @@ export async function moveAside(
 }
 
 /**
- * Moves a group aside, and with `erase` deletes all its copies there. It moves first, because a store that a crash left half deleted could open under
- * its old id.
+ * Moves a group aside, and with `erase` deletes all its copies there. It moves first, because a store that a crash left
+ * half deleted could open under its old id.
  *
  * @returns whether there was anything to move or delete
  * @throws errors of the file system

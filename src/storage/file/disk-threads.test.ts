@@ -112,7 +112,10 @@ for (const [name, start] of Object.entries(FAILURES)) {
   });
 }
 
-/** Runs file operations one after the other while each tick takes `tickMs` on the clock, and counts the ticks in which one finished. */
+/**
+ * Runs file operations one after the other while each tick takes `tickMs` on the clock, and counts the ticks in which
+ * one finished.
+ */
 async function ticksFor(t: TestContext, operations: number, tickMs: number): Promise<number> {
   let ticks = 0;
   const env = realEnv();

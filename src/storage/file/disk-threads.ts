@@ -29,7 +29,8 @@ export function startThread(workerData: ThreadData): Worker {
     stderr: true,
     // A file outlives the thread that opened it.
     trackUnmanagedFds: false,
-    // By default each thread reserves hundreds of megabytes for code, and V8 aborts the process if `ulimit -v` denies that.
+    // By default each thread reserves hundreds of megabytes for code, and V8 aborts the process if `ulimit -v` denies
+    // that.
     resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 8 },
   });
 }
@@ -212,7 +213,9 @@ class ThreadQueue {
     }
   }
 
-  /** Adds threads while jobs queue up, so that many groups sync in parallel and one slow file does not stop the others. */
+  /**
+   * Adds threads while jobs queue up, so that many groups sync in parallel and one slow file does not stop the others.
+   */
   #addThreadsIfBacklogged(sinceUs: number): Timer | undefined {
     if (this.#isClosed || this.#threads.size >= THREADS_MAX) return undefined;
     return this.#options.env.after(BACKLOG.checkEveryMs, () => {
@@ -241,7 +244,10 @@ class ThreadQueue {
     }
   }
 
-  /** Fails the job that the thread was running, because its effect is unknown. Jobs that never started are submitted again. */
+  /**
+   * Fails the job that the thread was running, because its effect is unknown. Jobs that never started are submitted
+   * again.
+   */
   #onThreadExit(id: number): void {
     this.#threads.delete(id);
     if (this.#slots.lastStartedId < id) this.#retryAtUs = this.#nowUs + RETRY_MS * 1_000;

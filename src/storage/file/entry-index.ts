@@ -18,8 +18,9 @@ interface Run {
 const CAPACITY_MIN = 64;
 
 /**
- * Maps each retained entry to its location, using eight bytes of memory per entry. Terms and segments are run-length encoded
- * because both only increase along a log. An entry is appended first, and gets its location once it is in a file.
+ * Maps each retained entry to its location, using eight bytes of memory per entry. Terms and segments are run-length
+ * encoded because both only increase along a log. An entry is appended first, and gets its location once it is in a
+ * file.
  */
 export class EntryIndex {
   /** The index before the first kept entry. */
@@ -72,7 +73,10 @@ export class EntryIndex {
     return index <= this.#base || index > this.end ? undefined : find(this.#terms, index);
   }
 
-  /** The first segment with a kept entry. Undefined while none is in a file, when the only run may be that of pruned entries. */
+  /**
+   * The first segment with a kept entry. Undefined while none is in a file, when the only run may be that of pruned
+   * entries.
+   */
   get firstSegment(): number | undefined {
     const first = this.locate(this.#base + 1);
     return first === undefined || first.position === 0 ? undefined : first.segment;

@@ -64,7 +64,11 @@ export class FileRemover {
     if (noSpaceError !== undefined) throw noSpaceError;
   }
 
-  /** Resolves once the files of all earlier calls are gone. @throws the error of a deletion that still fails */
+  /**
+   * Resolves once the files of all earlier calls are gone.
+   *
+   * @throws the error of a deletion that still fails
+   */
   async confirm(): Promise<void> {
     const { errors } = await this.#enqueueRemoval();
     if (errors.length > 0) throw errors[0];

@@ -364,9 +364,9 @@ export class FileStorage implements Storage {
   // ── Snapshots ──
 
   /**
-   * True if a new segment would take the space of an unfinished snapshot, or of the next one. Only a snapshot can shorten the log, so the disk would
-   * stay full. Nothing is reserved for the next one if it would free nothing, or does not fit anyway. That is known only once no more space is about
-   * to be freed.
+   * True if a new segment would take the space of an unfinished snapshot, or of the next one. Only a snapshot can
+   * shorten the log, so the disk would stay full. Nothing is reserved for the next one if it would free nothing, or
+   * does not fit anyway. That is known only once no more space is about to be freed.
    */
   #isReserved(bytes: number, freeBytes: number, isFreeing: boolean): boolean {
     const { keptBytes, snapshot } = this.#view;
@@ -465,7 +465,9 @@ export class FileStorage implements Storage {
     if (former !== undefined) remover.close(former);
   }
 
-  /** Translates errors. An operating system error fails only this call; corruption and bugs fail the store permanently. */
+  /**
+   * Translates errors. An operating system error fails only this call; corruption and bugs fail the store permanently.
+   */
   async #translateErrors<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();

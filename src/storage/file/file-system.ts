@@ -1,6 +1,9 @@
 import { constants } from "node:os";
 
-/** `read` and `write` open an existing file. `create` opens a file for writing, creates it if it is missing, and does not empty it. */
+/**
+ * `read` and `write` open an existing file. `create` opens a file for writing, creates it if it is missing, and does
+ * not empty it.
+ */
 export type OpenMode = "read" | "write" | "create";
 
 /**
@@ -21,7 +24,10 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes all of `bytes`. If it rejects, any part of them may be in the file. `bytes` must not change meanwhile. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /** Makes written data survive a power loss. After a failure the data may be lost, and a second call that succeeds proves nothing. */
+  /**
+   * Makes written data survive a power loss. After a failure the data may be lost, and a second call that succeeds
+   * proves nothing.
+   */
   syncData(): Promise<void>;
   /**
    * `write` and `syncData` in one step, for the log.
@@ -45,7 +51,10 @@ export interface FileSystem {
   makeDirectory(path: string): Promise<void>;
   /** Returns the names in a folder, sorted. */
   list(path: string): Promise<readonly string[]>;
-  /** Renames a file or folder. Replaces a file with the new name atomically. If it fails for an open file, that file must be closed. */
+  /**
+   * Renames a file or folder. Replaces a file with the new name atomically. If it fails for an open file, that file
+   * must be closed.
+   */
   rename(from: string, to: string): Promise<void>;
   /** Removes a file, if it exists. */
   remove(path: string): Promise<void>;
@@ -56,7 +65,10 @@ export interface FileSystem {
   freeBytes(path: string): Promise<number | undefined>;
 }
 
-/** Returns `cause.code`, as Node's file functions set it. Also names the errors that libuv does not, such as `EDQUOT` and `ESTALE`. */
+/**
+ * Returns `cause.code`, as Node's file functions set it. Also names the errors that libuv does not, such as `EDQUOT`
+ * and `ESTALE`.
+ */
 export function codeOf(cause: unknown): string | undefined {
   if (typeof cause !== "object" || cause === null || !("code" in cause)) return undefined;
   if (typeof cause.code !== "string") return undefined;

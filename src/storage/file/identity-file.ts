@@ -11,8 +11,8 @@ const VERSION = 1;
 const FILE_BYTES = MAGIC.length + 4 + ID_BYTES + 4;
 
 /**
- * Returns the 32 secret bytes of the node's identity. If the directory has none, they are generated and stored durably, in
- * a file that only its owner can read (0600).
+ * Returns the 32 secret bytes of the node's identity. If the directory has none, they are generated and stored durably,
+ * in a file that only its owner can read (0600).
  *
  * @throws `storage-failed` if the file is unreadable or corrupt, because a new identity would silently turn the node
  * into a different peer; `storage-full` if there is no space for a new file

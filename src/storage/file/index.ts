@@ -7,8 +7,8 @@
  * (`fdatasync`); there is no option to skip that. `O_DSYNC` would save little, and does not flush the drive's cache on
  * macOS.
  *
- * After a crash, a torn last frame is truncated. Any other defect is corruption: the store is quarantined and never used again.
- * See docs/internals/storage.md.
+ * After a crash, a torn last frame is truncated. Any other defect is corruption: the store is quarantined and never
+ * used again. See docs/internals/storage.md.
  */
 
 export { type DataDirectory, type DiskStats, fileStorageFactory, openDataDirectory } from "./data-directory.ts";

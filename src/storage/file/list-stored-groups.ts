@@ -5,14 +5,22 @@ import { codeOf, type FileSystem } from "./file-system.ts";
 import { CorruptStoreError, recover } from "./recovery.ts";
 import { GROUPS, STAGED } from "./store-folder.ts";
 
-/** The ids of groups that have a folder. @throws errors of the file system */
+/**
+ * The ids of groups that have a folder.
+ *
+ * @throws errors of the file system
+ */
 export async function groupsIn(files: FileSystem, directory: string): Promise<readonly UniqueId[]> {
   const groups = new Set<string>();
   for (const kind of [GROUPS, STAGED]) for (const name of await listOf(files, `${directory}/${kind}`)) groups.add(name);
   return [...groups] as UniqueId[];
 }
 
-/** True if a group has state in this directory. A damaged store counts, because it may hold the only copy. @throws errors of the file system */
+/**
+ * True if a group has state in this directory. A damaged store counts, because it may hold the only copy.
+ *
+ * @throws errors of the file system
+ */
 export async function hasBegun(files: FileSystem, directory: string, group: UniqueId): Promise<boolean> {
   for (const kind of [GROUPS, STAGED]) {
     const folder = `${directory}/${kind}/${group}`;
@@ -27,7 +35,11 @@ export async function hasBegun(files: FileSystem, directory: string, group: Uniq
   return false;
 }
 
-/** Like `hasBegun`, but reads at most one segment. A store with more counts, because a group has probably used it. @throws errors of the file system */
+/**
+ * Like `hasBegun`, but reads at most one segment. A store with more counts, because a group has probably used it.
+ *
+ * @throws errors of the file system
+ */
 export async function hasState(files: FileSystem, directory: string, group: UniqueId): Promise<boolean> {
   const names = await listOf(files, `${directory}/${GROUPS}/${group}`);
   return names.filter(isStoredName).length > 1 || hasBegun(files, directory, group);

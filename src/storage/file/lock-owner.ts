@@ -9,7 +9,10 @@ import { codeOf } from "./file-system.ts";
 
 /** Every version looks for these names, so they must not change. */
 export const LOCK_NAME = /^lock-[0-9a-f]{8}\.sock$/;
-/** The pid is in the low 22 bits of the name's number. Since 0.4.0; earlier versions take it for random, so they cannot detect a paused owner. */
+/**
+ * The pid is in the low 22 bits of the name's number. Since 0.4.0; earlier versions take it for random, so they cannot
+ * detect a paused owner.
+ */
 const PIDS = 2 ** 22;
 const PS = { env: { LC_ALL: "C", TZ: "UTC" }, timeout: 5_000, killSignal: "SIGKILL" } as const;
 /** Some file systems round their timestamps. */
@@ -21,7 +24,9 @@ export function lockName(random: number): string {
   return `lock-${number.toString(16).padStart(8, "0")}.sock`;
 }
 
-/** Whether the process that created a socket still exists, although the socket refuses connections. True if in doubt. */
+/**
+ * Whether the process that created a socket still exists, although the socket refuses connections. True if in doubt.
+ */
 export async function isOwnerPaused(path: string): Promise<boolean> {
   if (process.platform === "linux") return false;
   const pid = Number.parseInt(path.slice(path.lastIndexOf("-") + 1), 16) % PIDS;

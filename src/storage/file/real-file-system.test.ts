@@ -19,8 +19,8 @@ function refuse(callback: Refusal, call: string): void {
 }
 
 /**
- * Node's files as Windows has them: what was opened for reading cannot be synced, and folders can only be opened so; and a folder cannot be
- * renamed while a file in it is open.
+ * Node's files as Windows has them: what was opened for reading cannot be synced, and folders can only be opened so;
+ * and a folder cannot be renamed while a file in it is open.
  */
 function windowsFiles(): NodeFiles {
   const open = new Map<number, { readonly path: string; readonly flags: string }>();

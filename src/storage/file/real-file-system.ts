@@ -73,7 +73,10 @@ class RealFile implements OpenFile {
     return this.#callsInFlight === 0;
   }
 
-  /** Closes, renames and reopens the file, because on WSL's Windows drives a descriptor stops working when its file is renamed. */
+  /**
+   * Closes, renames and reopens the file, because on WSL's Windows drives a descriptor stops working when its file is
+   * renamed.
+   */
   async rename(to: string): Promise<void> {
     const descriptor = this.#descriptor;
     this.#descriptor = NO_DESCRIPTOR;

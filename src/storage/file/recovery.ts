@@ -1,4 +1,7 @@
-/** Reads a store from its folder without changing it, and decides whether it is intact or corrupt. A torn last write is not corruption. */
+/**
+ * Reads a store from its folder without changing it, and decides whether it is intact or corrupt. A torn last write is
+ * not corruption.
+ */
 import { LIMITS } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { SnapshotHead, StoreId } from "../types.ts";
@@ -152,7 +155,11 @@ async function checkSnapshot(
   }
 }
 
-/** Applies all records in their order. @internal */
+/**
+ * Applies all records in their order.
+ *
+ * @internal
+ */
 export class Replay {
   marks: StoreMetadata | undefined;
   #index = new EntryIndex(0);
@@ -204,7 +211,10 @@ export class Replay {
     this.marks = afterRecord(marks, record);
   }
 
-  /** A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were deleted. */
+  /**
+   * A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were
+   * deleted.
+   */
   #replayCheckpoint(marks: StoreMetadata): void {
     if (this.marks === undefined) {
       this.marks = marks;

@@ -9,7 +9,10 @@ import { RecordWriter } from "./record-bytes.ts";
 import { type LogRecord, type StoreMetadata, writeRecord } from "./record-codec.ts";
 
 const ZEROS = Buffer.alloc(1024 * 1024);
-/** How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of the throughput. */
+/**
+ * How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of
+ * the throughput.
+ */
 const CHECK_EVERY_US = 5_000;
 
 /**
@@ -58,7 +61,10 @@ export interface SegmentLogOptions {
   readonly checkOwner: () => void;
 }
 
-/** The segment files of one store. It does not interpret the records. Calls must not overlap, except those of `prepareNext`, `dropBefore` and `read`. */
+/**
+ * The segment files of one store. It does not interpret the records. Calls must not overlap, except those of
+ * `prepareNext`, `dropBefore` and `read`.
+ */
 export class SegmentLog {
   readonly #options: SegmentLogOptions;
   readonly #writer = new RecordWriter();

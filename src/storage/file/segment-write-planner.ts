@@ -8,12 +8,16 @@ export const FRAME_OVERHEAD_BYTES = 32;
 export const OPENING_BYTES = SEGMENT_HEAD_BYTES + CHECKPOINT_BYTES_MAX + FRAME_OVERHEAD_BYTES;
 
 /**
- * A segment takes at most this share of the log, so that compaction frees most of it, and of the free space, so that a snapshot still fits. While there
- * is space, even a short log gets this multiple of the smallest size, because each new segment costs three syncs.
+ * A segment takes at most this share of the log, so that compaction frees most of it, and of the free space, so that a
+ * snapshot still fits. While there is space, even a short log gets this multiple of the smallest size, because each new
+ * segment costs three syncs.
  */
 const SEGMENT = { share: 0.25, shortLogFactor: 4, writesMin: 3 } as const;
 
-/** The sizes of segments. The first has `bytesMin`, and each later one at most twice as much as the one before it, up to `bytesMax`. */
+/**
+ * The sizes of segments. The first has `bytesMin`, and each later one at most twice as much as the one before it, up to
+ * `bytesMax`.
+ */
 export interface SegmentSizes {
   readonly bytesMin: number;
   readonly bytesMax: number;

@@ -13,7 +13,11 @@ export interface SocketFolder {
   close(): void;
 }
 
-/** A path to the directory that is short enough for a socket. @throws errors of the file system */
+/**
+ * A path to the directory that is short enough for a socket.
+ *
+ * @throws errors of the file system
+ */
 export function socketFolder(directory: string): SocketFolder {
   const path = realpathSync(directory);
   if (isShort(path)) return { path, close: () => {} };

@@ -10,7 +10,12 @@ import { SnapshotFileWriter } from "./snapshot-file.ts";
 
 const MIB = new Uint8Array(1024 * 1024);
 
-/** Writes a snapshot without ending it. @param sync - replaces each sync of the file @returns the MiB written at each sync */
+/**
+ * Writes a snapshot without ending it.
+ *
+ * @param sync - replaces each sync of the file
+ * @returns the MiB written at each sync
+ */
 async function written(t: TestContext, mebibytes: number, sync: (count: number) => Promise<void>) {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-snapshot-"));
   const real = realFileSystem();

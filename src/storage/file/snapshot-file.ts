@@ -1,6 +1,7 @@
 /**
- * The snapshot file format: a header with the position and configuration, then the data in fixed-size chunks. Each chunk has a
- * checksum, so it can be read and verified independently, and neither writer nor reader holds more than one chunk.
+ * The snapshot file format: a header with the position and configuration, then the data in fixed-size chunks. Each
+ * chunk has a checksum, so it can be read and verified independently, and neither writer nor reader holds more than one
+ * chunk.
  */
 import { LIMITS, mosaikError } from "../../env/index.ts";
 import type { SnapshotHead, SnapshotPlace, SnapshotReader } from "../types.ts";
@@ -15,7 +16,10 @@ import { refusal } from "./translate-errors.ts";
 
 const MAGIC = Buffer.from("mosaiksn");
 const VERSION = 1;
-/** Magic, version, chunk size, id, index, term, length of the configuration, and a checksum over the head and the configuration. */
+/**
+ * Magic, version, chunk size, id, index, term, length of the configuration, and a checksum over the head and the
+ * configuration.
+ */
 const HEAD_BYTES = 8 + 4 + 4 + 16 + 8 + 8 + 4 + 4;
 const SUM_BYTES = 4;
 /** A file is synced in pieces of this size, because the log's syncs wait while the disk works off a large one. */
@@ -63,7 +67,10 @@ export class SnapshotFileWriter {
   #position: number;
   /** The position at which the last sync of a piece started. */
   #syncedPosition = 0;
-  /** The sync of a piece that is in flight. A failed one stays here, because a later sync would not report the loss again. */
+  /**
+   * The sync of a piece that is in flight. A failed one stays here, because a later sync would not report the loss
+   * again.
+   */
   #syncing: Promise<void> | undefined;
 
   private constructor(folder: SnapshotFolder, file: OpenFile, id: string, place: SnapshotPlace) {
@@ -103,7 +110,10 @@ export class SnapshotFileWriter {
     }
   }
 
-  /** Makes the file durable under its final name. A second call has no effect. After a failure the file must be discarded. */
+  /**
+   * Makes the file durable under its final name. A second call has no effect. After a failure the file must be
+   * discarded.
+   */
   async end(): Promise<SnapshotRef> {
     if (this.#ended !== undefined) return this.#ended;
     const bytes = this.#chunks * LIMITS.snapshotChunkBytes + this.#filled;

@@ -34,7 +34,11 @@ export interface DurableState {
   readonly end: LogEnd;
 }
 
-/** True if a segment of this size would take space that a snapshot needs. @param isFreeing - `freeBytes` is about to grow */
+/**
+ * True if a segment of this size would take space that a snapshot needs.
+ *
+ * @param isFreeing - `freeBytes` is about to grow
+ */
 type IsReserved = (bytes: number, freeBytes: number, isFreeing: boolean) => boolean;
 
 /** The parts of a store that writes use. */
@@ -94,7 +98,10 @@ export class WriteQueue {
     this.#view = parts.view;
   }
 
-  /** Set permanently after a failed write. `storage-full` means that the operating system rejected it, so the store may be reopened. */
+  /**
+   * Set permanently after a failed write. `storage-full` means that the operating system rejected it, so the store may
+   * be reopened.
+   */
   get failure(): MosaikError<"storage-failed" | "storage-full"> | undefined {
     return this.#failure;
   }
@@ -105,7 +112,9 @@ export class WriteQueue {
     return this.#durable ?? { marks: firstUndone?.marksBefore ?? this.#view.marks, end: this.#log.end };
   }
 
-  /** True while disk space is about to be freed: the log is not pruned up to the snapshot yet, or a deletion is pending. */
+  /**
+   * True while disk space is about to be freed: the log is not pruned up to the snapshot yet, or a deletion is pending.
+   */
   get isFreeingSpace(): boolean {
     const { boundary, snapshot } = this.#view.marks;
     if (this.#options.remover.isBusy || boundary.index < (snapshot?.index ?? 0)) return true;
@@ -113,7 +122,9 @@ export class WriteQueue {
     return this.#batch.some(deletes) || this.#queue.some(deletes);
   }
 
-  /** Resolves when the write is durable. `plan` runs once all earlier writes are admitted, and may run more than once. */
+  /**
+   * Resolves when the write is durable. `plan` runs once all earlier writes are admitted, and may run more than once.
+   */
   async request(plan: () => PlannedChange): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     await new Promise<void>((resolve, reject) => {
@@ -136,7 +147,10 @@ export class WriteQueue {
     return failure;
   }
 
-  /** Resolves when no write or deletion is in flight, so that the folder may be read again, moved, or used by another store. */
+  /**
+   * Resolves when no write or deletion is in flight, so that the folder may be read again, moved, or used by another
+   * store.
+   */
   async idle(): Promise<void> {
     if (!this.#isIdle) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
   }
@@ -287,7 +301,10 @@ export class WriteQueue {
     for (const { entry, position } of placed) this.#view.place(entry, this.#log.sequence, position);
   }
 
-  /** Deletes segments and snapshots that the durable state does not need. That can take seconds, so later writes do not wait for it. */
+  /**
+   * Deletes segments and snapshots that the durable state does not need. That can take seconds, so later writes do not
+   * wait for it.
+   */
   #deleteObsoleteFiles(batch: readonly Change[]): void {
     for (const { neededFrom, obsolete } of batch) {
       if (neededFrom !== undefined) this.#trackDeletion(this.#log.dropBefore(neededFrom));

@@ -22,9 +22,9 @@ import { InMemoryLogStore } from "./log-store.ts";
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Presents a `CheckedLog` as a `Storage`. While it is open, a change appears in its fields immediately, and then waits for
- * all earlier calls. After a call has failed, the log store may differ from the ledger, so all later calls fail too, and the
- * next `open` recovers. Once it is closing, it finishes the calls that wait and rejects new ones.
+ * Presents a `CheckedLog` as a `Storage`. While it is open, a change appears in its fields immediately, and then waits
+ * for all earlier calls. After a call has failed, the log store may differ from the ledger, so all later calls fail
+ * too, and the next `open` recovers. Once it is closing, it finishes the calls that wait and rejects new ones.
  */
 export class LogStoreAdapter implements Storage {
   readonly storeId: StoreId;

@@ -9,8 +9,8 @@ const CHECKSUM = 1;
 const COPY = 2;
 
 /**
- * Keeps an application's log store consistent with the *ledger*, a built-in store that has the vote, the snapshot and one
- * record for each entry. The two share no transaction, so every change commits with a single write to the ledger:
+ * Keeps an application's log store consistent with the *ledger*, a built-in store that has the vote, the snapshot and
+ * one record for each entry. The two share no transaction, so every change commits with a single write to the ledger:
  *
  * - An append goes to the log store first, and the ledger then records each entry's checksum.
  * - Any other change goes to the ledger first, with copies of its entries, and the log store follows.

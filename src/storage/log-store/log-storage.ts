@@ -23,8 +23,8 @@ const CLAIM_FILE = "log-store-1";
 /** Where `logStorage` keeps the data that is not in the log store. */
 export type LogStorageOptions = {
   /**
-   * The directory for votes, snapshots and the checksums of entries, which is created if it is missing. Without it, they
-   * stay in memory, so the storage is not durable, and rejects a log store that already has entries.
+   * The directory for votes, snapshots and the checksums of entries, which is created if it is missing. Without it,
+   * they stay in memory, so the storage is not durable, and rejects a log store that already has entries.
    */
   readonly directory?: string | undefined;
 };
@@ -33,7 +33,10 @@ export type LogStorageOptions = {
 interface LedgerPlace {
   readonly path: string;
   readonly storage: StorageFactory;
-  /** True if the log store was empty when it was first used with this place. Only then may recovery delete entries from it. */
+  /**
+   * True if the log store was empty when it was first used with this place. Only then may recovery delete entries from
+   * it.
+   */
   isClaimed(): Promise<boolean>;
   claim(): Promise<void>;
   close(): Promise<void>;

@@ -8,9 +8,9 @@ export interface LogStoreEntry extends LogPosition {
 /**
  * The log of one member of one group, with the methods of the Rust mosaik's `Storage` trait. Pass it to `logStorage`.
  *
- * Indexes start at 1 and never change. The *base* is the index and term just before the first entry, which are both 0 in
- * a new store. Any method may return a promise, and calls never overlap. A write must be atomic, and must not return or
- * resolve until it is synced.
+ * Indexes start at 1 and never change. The *base* is the index and term just before the first entry, which are both 0
+ * in a new store. Any method may return a promise, and calls never overlap. A write must be atomic, and must not return
+ * or resolve until it is synced.
  */
 export interface LogStore {
   /** Adds an entry after `last()`, and returns its index. */

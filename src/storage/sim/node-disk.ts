@@ -22,7 +22,10 @@ export interface CrashEffect {
 
 /** The disk of one node in the simulator. It survives the node's crashes. Its owner decides which faults it has. */
 export interface NodeDisk {
-  /** The secret of the node's identity. It is stored on the disk, so a node that loses its disk becomes a different peer. */
+  /**
+   * The secret of the node's identity. It is stored on the disk, so a node that loses its disk becomes a different
+   * peer.
+   */
   readonly identitySeed: Uint8Array;
   /** Calls that reached the disk so far. */
   readonly steps: number;
@@ -38,9 +41,15 @@ export interface NodeDisk {
   setSyncDelay(delay?: SyncDelay): void;
   /** Makes all later syncs hang until `unstick`. */
   stick(): void;
-  /** Lets the disk respond again. @returns how many syncs were hanging */
+  /**
+   * Lets the disk respond again.
+   *
+   * @returns how many syncs were hanging
+   */
   unstick(): number;
-  /** Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved space. */
+  /**
+   * Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved space.
+   */
   setRoom(bytes?: number): void;
   /** Makes the call after `steps` more successful ones fail with EIO. */
   failAfter(steps: number): void;
@@ -58,7 +67,11 @@ export class StuckSyncs {
     this.#held ??= [];
   }
 
-  /** Starts the syncs that were held. @returns their number */
+  /**
+   * Starts the syncs that were held.
+   *
+   * @returns their number
+   */
   unstick(): number {
     const held = this.#held ?? [];
     this.#held = undefined;

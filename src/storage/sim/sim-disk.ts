@@ -163,7 +163,10 @@ export class SimDisk implements NodeDisk {
     this.#onStep(`${this.#steps} ${what} ${isGood ? "ok" : "EIO"}`);
     return isGood;
   }
-  /** @internal @throws `storage-full` */
+  /**
+   * @internal
+   * @throws `storage-full`
+   */
   takeRoom(bytes: number): void {
     if (bytes > this.#roomBytes) throw this.#diskFullError();
     this.#roomBytes -= bytes;
@@ -194,7 +197,10 @@ export class SimDisk implements NodeDisk {
   get groups(): readonly UniqueId[] {
     return [...this.#images.keys()].sort();
   }
-  /** @internal @returns whether the group had a store */
+  /**
+   * @internal
+   * @returns whether the group had a store
+   */
   discard(group: UniqueId): boolean {
     this.#folders.delete(group);
     return this.#images.delete(group);

@@ -78,7 +78,10 @@ interface StoredFile {
   readonly unsynced: ((content: Content) => void)[];
 }
 
-/** A folder on a `SimDisk`. In a crash, each write since its file's last sync is kept or lost as a whole. Names are durable immediately. */
+/**
+ * A folder on a `SimDisk`. In a crash, each write since its file's last sync is kept or lost as a whole. Names are
+ * durable immediately.
+ */
 export class SimFolder {
   readonly #files = new Map<string, StoredFile>();
 

@@ -97,7 +97,10 @@ export class ConsumerQueue {
     this.#hasLeftOut = true;
   }
 
-  /** Starts with the values that were sent while the consumer was connecting. That does not make it slow, so the bounds do not apply to them. */
+  /**
+   * Starts with the values that were sent while the consumer was connecting. That does not make it slow, so the bounds
+   * do not apply to them.
+   */
   catchUp(chunks: readonly ValueBatch[]): void {
     this.#backlog = [...chunks];
     this.#backlogRoomBytes = this.#options.lagging === "wait" ? 0 : LIMITS.topicQueuedBytesMax;

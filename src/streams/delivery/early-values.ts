@@ -52,7 +52,10 @@ export class EarlyValues<In> {
     return rest.length;
   }
 
-  /** Returns the values of a substream for one more consumer. All consumers share these chunks, so their buffers are never reused. */
+  /**
+   * Returns the values of a substream for one more consumer. All consumers share these chunks, so their buffers are
+   * never reused.
+   */
   deliver(substream: Substream): readonly ValueBatch[] {
     const { chunks, rest, writer } = this.#backlogOf(substream);
     for (const [index, copy] of rest.entries()) {

@@ -25,7 +25,11 @@ export class FakePort implements OutgoingLink {
     return this.hasRoom;
   }
 
-  /** Lets frames leave. @returns their payloads */
+  /**
+   * Lets frames leave.
+   *
+   * @returns their payloads
+   */
   read(frames = Number.POSITIVE_INFINITY): Uint8Array[] {
     return this.#held.splice(0, frames).map(({ frame, copy }) => {
       ok(copy.equals(frame), "nobody changes what has not left");

@@ -48,8 +48,8 @@ export interface Subscriber {
  * Invariants:
  *
  * 1. A consumer gets the values of its substream in order, and none twice.
- * 2. From its entry to its end, each value of the substream is sent to the consumer, waits in its queue, or is counted in
- *    `missed`.
+ * 2. From its entry to its end, each value of the substream is sent to the consumer, waits in its queue, or is counted
+ *    in `missed`.
  * 3. No queue exceeds its bounds, except by one value above `maxQueuedBytes`.
  */
 export class Fanout<In> {
@@ -109,7 +109,8 @@ export class Fanout<In> {
   }
 
   /**
-   * Must follow `enter`. Numbers a new substream as if it had existed from the start, as far as its values are still known.
+   * Must follow `enter`. Numbers a new substream as if it had existed from the start, as far as its values are still
+   * known.
    * @param then - runs before any task that the application's `matches` causes
    */
   countEarlierValues({ substream }: Subscriber, then: () => void): void {
@@ -218,8 +219,8 @@ export class Fanout<In> {
   }
 
   /**
-   * Encodes the value for each substream that has consumers, and returns whether there is one. If `write` throws, no substream
-   * has changed.
+   * Encodes the value for each substream that has consumers, and returns whether there is one. If `write` throws, no
+   * substream has changed.
    */
   #encodeIntoSubstreams(value: In, fitting: readonly Substream[], { write }: ValueFunctions<In>): boolean {
     let source: Substream | undefined;

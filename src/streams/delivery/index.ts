@@ -1,6 +1,6 @@
 /**
- * Moves values from a producer to its consumers. `Fanout` encodes and queues them at the producer; `StreamDecoder` decodes
- * them and `Inbox` queues them at the consumer. Everything here is pure: links are passed in as ports.
+ * Moves values from a producer to its consumers. `Fanout` encodes and queues them at the producer; `StreamDecoder`
+ * decodes them and `Inbox` queues them at the consumer. Everything here is pure: links are passed in as ports.
  */
 
 export { BatchBufferPool } from "./batch-buffer-pool.ts";

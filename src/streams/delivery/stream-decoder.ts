@@ -20,7 +20,9 @@ export interface SubstreamProgress {
   readonly substream: string;
   /** The last sequence that was received, or is known to be lost. */
   readonly last: number;
-  /** The number of lost values that have not been reported to the application, because no value has arrived after them. */
+  /**
+   * The number of lost values that have not been reported to the application, because no value has arrived after them.
+   */
   readonly unreported: number;
 }
 
@@ -157,8 +159,8 @@ export class StreamDecoder {
 }
 
 /**
- * The producer may notice the end of a link much later than the consumer, and keeps the substream for a while after that. If
- * the producer has dropped the substream, the new substream has a different token.
+ * The producer may notice the end of a link much later than the consumer, and keeps the substream for a while after
+ * that. If the producer has dropped the substream, the new substream has a different token.
  */
 const KEPT_MS = 4 * LIMITS.streamSubstreamKeptMs;
 

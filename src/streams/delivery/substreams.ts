@@ -4,8 +4,8 @@ import type { ConsumerQueue } from "./consumer-queue.ts";
 import { onlyForm1, type ValueBatch, ValueBatchWriter } from "./value-batch.ts";
 
 /**
- * The sequence of all values that match one criteria. All consumers with these criteria share the substream and its encoded
- * values.
+ * The sequence of all values that match one criteria. All consumers with these criteria share the substream and its
+ * encoded values.
  */
 export class Substream {
   /** Identifies the substream to consumers that reconnect. */

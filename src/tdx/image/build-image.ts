@@ -96,7 +96,10 @@ function readBusyBox(inputs: InputFiles, path: string): Buffer {
   return bytes;
 }
 
-/** A failed write leaves the previous image intact. The descriptions are removed first and added last, so they never describe another image. */
+/**
+ * A failed write leaves the previous image intact. The descriptions are removed first and added last, so they never
+ * describe another image.
+ */
 function replaceFiles(out: string, image: Record<string, Uint8Array>, descriptions: Record<string, string>): void {
   const staging = mkdtempSync(`${out}/.building-`);
   try {

@@ -41,7 +41,10 @@ export class FolderCopier {
       throw badOption(option, `must be a file or a folder, but ${source} is not`);
   }
 
-  /** Call it after the last `copy`. A link may point into a linked package, as those in `node_modules/.bin` do, so packages come first. */
+  /**
+   * Call it after the last `copy`. A link may point into a linked package, as those in `node_modules/.bin` do, so
+   * packages come first.
+   */
   addLinks(): void {
     // Copying a package appends its links to this list.
     for (const link of this.#links) if (PACKAGE_PATH.test(link.path)) this.#addSymlink(link);

@@ -1,4 +1,5 @@
-// What runs in the guest before the service. The host controls the console, DHCP and fw_cfg, so nothing from them may ever be run.
+// What runs in the guest before the service. The host controls the console, DHCP and fw_cfg, so nothing from them may
+// ever be run.
 import type { ImageSettings } from "./image-options.ts";
 import { GUEST_LIBRARIES, GUEST_NODE } from "./shared-libraries.ts";
 
@@ -72,7 +73,10 @@ echo "mosaik: the service exited with status $status"
 `;
 }
 
-/** Sets `"$@"` to `NAME=value` for each of the names that the file has. The values never become variables of the shell that runs as `init`. */
+/**
+ * Sets `"$@"` to `NAME=value` for each of the names that the file has. The values never become variables of the shell
+ * that runs as `init`.
+ */
 export function hostEnvLines(names: readonly string[], file: string): string {
   // The dot protects trailing newlines, which `$(...)` would remove.
   return `set --

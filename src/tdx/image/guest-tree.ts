@@ -17,7 +17,10 @@ const PAGE_BYTES = 4_096;
 const PATH_BYTES_MAX = 4_095;
 /** For the firmware, the kernel and the start of Node.js. */
 const RESERVED_MiB = 256;
-/** While the guest boots, its memory can hold the firmware's copy of the archive, the kernel's copy, and the unpacked files. */
+/**
+ * While the guest boots, its memory can hold the firmware's copy of the archive, the kernel's copy, and the unpacked
+ * files.
+ */
 const COPIES = 3;
 
 /** The guest's root file system. */
@@ -56,8 +59,9 @@ export class GuestTree {
   }
 
   /**
-   * Returns a cpio archive in the "newc" format, with zero times and owners. Entries are sorted by the bytes of their paths, except that `/init`
-   * comes last: a guest that runs out of memory while it unpacks must not start with some of its files missing.
+   * Returns a cpio archive in the "newc" format, with zero times and owners. Entries are sorted by the bytes of their
+   * paths, except that `/init` comes last: a guest that runs out of memory while it unpacks must not start with some of
+   * its files missing.
    */
   toArchive(): Buffer {
     const neededMiB = RESERVED_MiB + COPIES * Math.ceil(this.#unpackedBytes / MiB);

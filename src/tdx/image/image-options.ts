@@ -6,14 +6,14 @@ export type ImageOptions = {
   /**
    * The folder of the service, with its `node_modules`. It becomes `/app`, the working directory in the guest.
    *
-   * A package that is linked from outside `app` is copied, but not its dependencies in folders above it, and any other link that leaves `app` is
-   * rejected. Files are packed as they are, so a tool that writes absolute paths, as pnpm does in `node_modules/.bin`, ties the measurements to that
-   * path.
+   * A package that is linked from outside `app` is copied, but not its dependencies in folders above it, and any other
+   * link that leaves `app` is rejected. Files are packed as they are, so a tool that writes absolute paths, as pnpm
+   * does in `node_modules/.bin`, ties the measurements to that path.
    */
   readonly app: string;
   /**
-   * The file that Node.js runs, relative to `app`. It runs as root, and the guest powers off when it exits. QEMU then exits with 0, whatever status
-   * the console shows for the service.
+   * The file that Node.js runs, relative to `app`. It runs as root, and the guest powers off when it exits. QEMU then
+   * exits with 0, whatever status the console shows for the service.
    */
   readonly entry: string;
   /** A Linux kernel for x86-64, version 6.9 or newer. */
@@ -25,14 +25,14 @@ export type ImageOptions = {
   /** A statically linked BusyBox. */
   readonly busybox: string;
   /**
-   * The folder to write to. If it is inside `app`, it is left out of the image. It receives `firmware`, `kernel`, `initrd`, `measurements.json` and
-   * `launch.sh`. `launch.sh --no-tdx` boots the same image in software emulation.
+   * The folder to write to. If it is inside `app`, it is left out of the image. It receives `firmware`, `kernel`,
+   * `initrd`, `measurements.json` and `launch.sh`. `launch.sh --no-tdx` boots the same image in software emulation.
    */
   readonly out: string;
 } & Options<{
   /**
-   * The Node.js executable, which is packed with its shared libraries. Default: the running one. Use an official build, because Debian's loads parts
-   * of itself from `/usr/share/nodejs`.
+   * The Node.js executable, which is packed with its shared libraries. Default: the running one. Use an official build,
+   * because Debian's loads parts of itself from `/usr/share/nodejs`.
    */
   node: string;
   /** Arguments for the service. */
@@ -40,15 +40,16 @@ export type ImageOptions = {
   /** Environment variables that are part of the image, and therefore measured. */
   env: Readonly<Record<string, string>>;
   /**
-   * Upper-case names of variables that `launch.sh` passes from the host. Their values are not measured, so treat them as untrusted input. Names
-   * that would let the host run code or change admission are rejected, such as `NODE_*`, `LD_*`, `OPENSSL_*`, `PATH` and `MOSAIK_REQUIRE`.
+   * Upper-case names of variables that `launch.sh` passes from the host. Their values are not measured, so treat them
+   * as untrusted input. Names that would let the host run code or change admission are rejected, such as `NODE_*`,
+   * `LD_*`, `OPENSSL_*`, `PATH` and `MOSAIK_REQUIRE`.
    */
   hostEnv: readonly string[];
   /** Additional files or folders. Each key is an absolute path in the guest, and its value is a local path. */
   files: Readonly<Record<string, string>>;
   /**
-   * The guest's memory. RTMR1 can depend on it. Default: 4,096. The image's files may take up to 768 MiB, and must fit three times into this less
-   * 256.
+   * The guest's memory. RTMR1 can depend on it. Default: 4,096. The image's files may take up to 768 MiB, and must fit
+   * three times into this less 256.
    */
   memoryMiB: number;
   /** Default: 2. */
@@ -74,7 +75,10 @@ const UNSAFE_FROM_HOST = [
   /^MOSAIK_(.*REQUIRE.*|.*_FILE|.*_PROGRAM|DATA_DIR)$/,
 ];
 
-/** The kernel and `init` own these paths. If `init` cannot start, some kernels run `/bin/sh` or another `init` on the host's console. */
+/**
+ * The kernel and `init` own these paths. If `init` cannot start, some kernels run `/bin/sh` or another `init` on the
+ * host's console.
+ */
 const RESERVED_PATH = /^\/((dev|proc|sys|init|mosaik|TRAILER!!!|bin\/sh|(s?bin|etc)\/init)(\/|$)|$)/;
 
 /** Validates the options, and fills in the defaults. Reads no file. */

@@ -1,7 +1,10 @@
 import { type BigIntStats, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { badOption, LIMITS } from "../../env/index.ts";
 
-/** Reads the inputs of one build, and detects those that change meanwhile. Each error names the option that led to the file. */
+/**
+ * Reads the inputs of one build, and detects those that change meanwhile. Each error names the option that led to the
+ * file.
+ */
 export class InputFiles {
   readonly #seen = new Map<string, { readonly option: string; readonly stamp: string }>();
 

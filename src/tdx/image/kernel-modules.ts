@@ -25,8 +25,8 @@ const MODULE_FILE = /([^/]+)\.ko(?:\.(xz|zst|gz))?$/;
 const DECOMPRESSORS: Readonly<Record<string, string>> = { xz: "xz", zst: "zstd", gz: "gzip" };
 
 /**
- * Returns the modules that are not built into the kernel, each after its dependencies. These come from the modules themselves, because a package
- * that was only unpacked has no `modules.dep`.
+ * Returns the modules that are not built into the kernel, each after its dependencies. These come from the modules
+ * themselves, because a package that was only unpacked has no `modules.dep`.
  */
 export function kernelModules(inputs: InputFiles, folder: string, kernel: Buffer): readonly KernelModule[] {
   if (!inputs.list("modules", folder).includes("modules.builtin"))

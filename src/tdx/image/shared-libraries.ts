@@ -23,7 +23,10 @@ interface ElfFile extends ElfLinking {
   readonly bytes: Buffer;
 }
 
-/** Adds Node.js, and the shared libraries that it, native addons and executables from `files` need. Call it after those files were copied. */
+/**
+ * Adds Node.js, and the shared libraries that it, native addons and executables from `files` need. Call it after those
+ * files were copied.
+ */
 export function addNode(tree: GuestTree, inputs: InputFiles, path: string): void {
   const copied = [...tree.entries];
   const libraries = new SharedLibraries(tree, inputs);

@@ -1,6 +1,10 @@
 import { DecodeError } from "../../wire/index.ts";
 
-/** A view of a part of a file, never a copy. @throws DecodeError if the file does not hold it */
+/**
+ * A view of a part of a file, never a copy.
+ *
+ * @throws DecodeError if the file does not hold it
+ */
 export function partOf(file: Uint8Array, offset: number, length: number, what: string): Buffer {
   if (offset < 0 || length < 0 || offset + length > file.length) throw new DecodeError(`${what} is outside the file`);
   return Buffer.from(file.buffer, file.byteOffset + offset, length);

@@ -1,4 +1,7 @@
-/** Finds out which of edk2's measuring drivers a firmware contains. OVMF keeps its drivers in a volume that is compressed with LZMA. */
+/**
+ * Finds out which of edk2's measuring drivers a firmware contains. OVMF keeps its drivers in a volume that is
+ * compressed with LZMA.
+ */
 import { DecodeError } from "../../wire/index.ts";
 import { guidBytes, offsetsOf, partOf } from "./binary-helpers.ts";
 import type { FirmwareSection } from "./firmware.ts";
@@ -19,7 +22,11 @@ export interface MeasuringDrivers {
   readonly tpm: boolean;
 }
 
-/** Searches only what MRTD covers, because the host can replace the rest. @throws DecodeError */
+/**
+ * Searches only what MRTD covers, because the host can replace the rest.
+ *
+ * @throws DecodeError
+ */
 export function measuringDrivers(
   sections: readonly FirmwareSection[],
   unpackedBytesMax: number = UNPACKED_BYTES_MAX,
@@ -38,7 +45,10 @@ export function measuringDrivers(
   return { rtmr: has(TD_TCG2_DXE), tpm: has(TCG2_DXE) };
 }
 
-/** A section has a size of 3 bytes and a type before its GUID, and the offset of its data after it. The decompressor's code has the GUID too. */
+/**
+ * A section has a size of 3 bytes and a type before its GUID, and the offset of its data after it. The decompressor's
+ * code has the GUID too.
+ */
 function lzmaStreams(code: Buffer): readonly Buffer[] {
   const offsets = offsetsOf(LZMA_SECTION, code).filter((at) => at >= 4 && code[at - 1] === GUID_DEFINED_SECTION);
   if (offsets.length > 16) throw new DecodeError(`it has ${offsets.length} compressed volumes`);

@@ -1,4 +1,6 @@
-/** MRTD, from the table in which a firmware tells the host how to load it (Intel's TDX Virtual Firmware Design Guide). */
+/**
+ * MRTD, from the table in which a firmware tells the host how to load it (Intel's TDX Virtual Firmware Design Guide).
+ */
 import { createHash } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
 import { guidBytes, partOf } from "./binary-helpers.ts";
@@ -87,7 +89,8 @@ function parseSection(file: Uint8Array, entry: Buffer, name: string): FirmwareSe
 /**
  * The TDX module hashes a record for each page that the host adds, and for each 256 bytes that the host has it measure.
  *
- * @param order - whether the host measures each page right after adding it (Linux 6.16), or adds a whole section first (Ubuntu 24.04)
+ * @param order - whether the host measures each page right after adding it (Linux 6.16), or adds a whole section first
+ * (Ubuntu 24.04)
  */
 export function mrTdOf(sections: readonly FirmwareSection[], order: "page" | "section"): string {
   const hash = createHash("sha384");

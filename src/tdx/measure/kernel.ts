@@ -1,4 +1,7 @@
-/** The digest under which the firmware measures a kernel. A bzImage is also a PE file, and the digest is its Authenticode hash. */
+/**
+ * The digest under which the firmware measures a kernel. A bzImage is also a PE file, and the digest is its
+ * Authenticode hash.
+ */
 import { DecodeError } from "../../wire/index.ts";
 import { guidBytes, offsetsOf, partOf } from "./binary-helpers.ts";
 import { sha384 } from "./measured-boot-events.ts";
@@ -62,7 +65,10 @@ export function parseKernel(file: Uint8Array): KernelImage {
   };
 }
 
-/** Authenticode hashes the headers, the sections and then the rest. Without gaps and overlaps, that is simply the file in order. */
+/**
+ * Authenticode hashes the headers, the sections and then the rest. Without gaps and overlaps, that is simply the file
+ * in order.
+ */
 function checkSections(table: Buffer, headerBytes: number, fileBytes: number): void {
   const sections = Array.from({ length: table.length / 40 }, (_, index) => ({
     bytes: table.readUInt32LE(40 * index + 16),
@@ -76,7 +82,10 @@ function checkSections(table: Buffer, headerBytes: number, fileBytes: number): v
   if (end > fileBytes || end < SETUP.end) throw new DecodeError("it is truncated");
 }
 
-/** The stub is not compressed, so it shows which protocols of the firmware it asks for. A compiler may split a GUID into words. */
+/**
+ * The stub is not compressed, so it shows which protocols of the firmware it asks for. A compiler may split a GUID into
+ * words.
+ */
 function asksFor(protocol: Buffer, { content }: KernelImage): boolean {
   return [0, 4, 8, 12].every((at) => content.includes(protocol.subarray(at, at + 4)));
 }

@@ -1,4 +1,7 @@
-/** A decoder for the `.lzma` format with a stated size, which Node.js lacks. It follows the specification in the LZMA SDK. */
+/**
+ * A decoder for the `.lzma` format with a stated size, which Node.js lacks. It follows the specification in the LZMA
+ * SDK.
+ */
 import { DecodeError } from "../../wire/index.ts";
 import { partOf } from "./binary-helpers.ts";
 
@@ -97,7 +100,9 @@ class LzmaDecoder {
   readonly #literals: Uint16Array;
   readonly #isMatch = probabilities(12 * 16);
   readonly #isLong = probabilities(12 * 16);
-  /** Four questions for each state: is it a recent distance, and is it older than the first, second and third of them? */
+  /**
+   * Four questions for each state: is it a recent distance, and is it older than the first, second and third of them?
+   */
   readonly #recency = probabilities(12 * 4);
   readonly #slots = probabilities(4 * 64);
   readonly #nearBits = probabilities(128);
@@ -177,7 +182,10 @@ class LzmaDecoder {
     return this.#decodeLength(this.#recentLengths, phase);
   }
 
-  /** The model has 16 small trees for short lengths, 16 for medium ones, and one for the rest. No tree uses its index 0, so two choices fit there. */
+  /**
+   * The model has 16 small trees for short lengths, 16 for medium ones, and one for the rest. No tree uses its index 0,
+   * so two choices fit there.
+   */
   #decodeLength(model: Uint16Array, phase: number): number {
     if (this.#input.bit(model, 0) === 0) return 2 + this.#input.tree(model, 8 * phase, 3);
     if (this.#input.bit(model, 128) === 0) return 10 + this.#input.tree(model, 128 + 8 * phase, 3);

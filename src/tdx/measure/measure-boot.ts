@@ -29,10 +29,11 @@ const PLATFORM_KEY = Buffer.from("61dfe48bca93d211aa0d00e098032b8c50004b000000",
 const KERNEL_FIX = "Use the vmlinuz of Linux 6.9 or newer for x86-64, built with CONFIG_EFI_STUB";
 
 /**
- * Returns a `MeasurementRule` with every value that these files can give, because hosts and firmware versions differ in how they measure.
+ * Returns a `MeasurementRule` with every value that these files can give, because hosts and firmware versions differ in
+ * how they measure.
  *
- * A guest can extend its own RTMRs. If one stage of the boot did not measure the next, a host could replace that stage with code that adds the
- * expected digests itself, so such files are rejected.
+ * A guest can extend its own RTMRs. If one stage of the boot did not measure the next, a host could replace that stage
+ * with code that adds the expected digests itself, so such files are rejected.
  *
  * @throws `bad-option`
  */
@@ -63,8 +64,9 @@ export function measureBoot(files: BootFiles): Readonly<Record<"mrTd" | "rtMr1" 
 }
 
 /**
- * Returns the kernel to boot with this firmware. If the firmware supports a TPM, as Debian's does, that is a copy that ignores TPMs, because
- * the host could otherwise attach one to keep the initrd out of RTMR2. The copy's Secure Boot signature is invalid.
+ * Returns the kernel to boot with this firmware. If the firmware supports a TPM, as Debian's does, that is a copy that
+ * ignores TPMs, because the host could otherwise attach one to keep the initrd out of RTMR2. The copy's Secure Boot
+ * signature is invalid.
  *
  * @throws `bad-option`
  */
@@ -97,7 +99,9 @@ function measuringKernel(file: Uint8Array): KernelImage {
   return kernel;
 }
 
-/** `initrd=` and `noinitrd` change what the stub loads and measures, and QEMU writes `vga=` into the kernel's header. */
+/**
+ * `initrd=` and `noinitrd` change what the stub loads and measures, and QEMU writes `vga=` into the kernel's header.
+ */
 function checkCommandLine(commandLine: string, kernel: KernelImage): void {
   const got = JSON.stringify(commandLine);
   if (/[^ -~]|initrd=|noinitrd|vga=/.test(commandLine))

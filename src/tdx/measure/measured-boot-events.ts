@@ -12,7 +12,10 @@ export function extendedRegister(digests: readonly Uint8Array[]): string {
   return digests.reduce<Buffer>((value, digest) => sha384(value, digest), Buffer.alloc(48)).toString("hex");
 }
 
-/** The firmware's own events in RTMR1, which follow the kernel's digest. Before edk2 2024.11 the separator went to RTMR0 instead. */
+/**
+ * The firmware's own events in RTMR1, which follow the kernel's digest. Before edk2 2024.11 the separator went to RTMR0
+ * instead.
+ */
 export function firmwareEvents(hasSeparator: boolean): readonly Buffer[] {
   return [
     sha384("Calling EFI Application from Boot Option"),
@@ -22,7 +25,10 @@ export function firmwareEvents(hasSeparator: boolean): readonly Buffer[] {
   ];
 }
 
-/** The stub measures the command line as the firmware passes it: in UTF-16, and with the initrd's name last or, from edk2 2025.08, first. */
+/**
+ * The stub measures the command line as the firmware passes it: in UTF-16, and with the initrd's name last or, from
+ * edk2 2025.08, first.
+ */
 export function commandLineDigests(commandLine: string): readonly Buffer[] {
   const lines = [`${commandLine} initrd=initrd`, `initrd=initrd ${commandLine}`];
   return lines.map((line) => sha384(Buffer.from(`${line}\0`, "utf16le")));

@@ -15,13 +15,18 @@ const EARLY_MS_MAX = 60_000;
 
 export interface CollateralSupply {
   fetch(platform: PlatformKind, signal: AbortSignal): Promise<unknown>;
-  /** Verifies the signatures. @throws TicketObjection, undecided */
+  /**
+   * Verifies the signatures.
+   *
+   * @throws TicketObjection, undecided
+   */
   authenticate(collateral: DatedCollateral): Promise<void>;
 }
 
 /**
- * The collateral for one kind of platform. Only authentic, current collateral that is at least as new replaces it, so it survives an outage
- * and a lying source. At most one fetch is in flight. Nothing runs between calls, so there is nothing to close.
+ * The collateral for one kind of platform. Only authentic, current collateral that is at least as new replaces it, so
+ * it survives an outage and a lying source. At most one fetch is in flight. Nothing runs between calls, so there is
+ * nothing to close.
  */
 export class CollateralCache {
   readonly #platform: PlatformKind;

@@ -7,8 +7,9 @@ import { DecodeError } from "../../wire/index.ts";
 import { hashOf, kindOfAuthority } from "./prechecks.ts";
 
 /**
- * What Intel publishes for one kind of platform, in the form that dcap-qvl stores. Chains are PEM, revocation lists and signatures are hex, and
- * `tcb_info` and `qe_identity` are the signed JSON texts. Other fields are ignored. All of it is verified, so its source need not be trusted.
+ * What Intel publishes for one kind of platform, in the form that dcap-qvl stores. Chains are PEM, revocation lists and
+ * signatures are hex, and `tcb_info` and `qe_identity` are the signed JSON texts. Other fields are ignored. All of it
+ * is verified, so its source need not be trusted.
  */
 export type Collateral = Readonly<
   Record<
@@ -25,7 +26,10 @@ export type Collateral = Readonly<
   >
 >;
 
-/** The https URL of Intel's service or of a PCCS, or a function. `fmspc` identifies the kind of platform, as 12 upper-case hex digits. */
+/**
+ * The https URL of Intel's service or of a PCCS, or a function. `fmspc` identifies the kind of platform, as 12
+ * upper-case hex digits.
+ */
 export type CollateralSource =
   | string
   | ((platform: { readonly fmspc: string; readonly ca: "platform" | "processor" }) => Promise<Collateral>);
@@ -56,7 +60,11 @@ export function undecided(reason: string, cause?: unknown): TicketObjection {
   return new TicketObjection(reason, { isUndecided: true, cause });
 }
 
-/** Copies the known fields, and checks that they are meant for `platform`. @throws TicketObjection, undecided */
+/**
+ * Copies the known fields, and checks that they are meant for `platform`.
+ *
+ * @throws TicketObjection, undecided
+ */
 export function readCollateral(value: unknown, platform: PlatformKind): DatedCollateral {
   const fields = Object.fromEntries(FIELDS.map((name) => [name, readField(value, name)])) as Collateral;
   const [tcb, enclave] = [readDocument(fields, "tcb_info"), readDocument(fields, "qe_identity")];

@@ -1,4 +1,5 @@
-// A client for version 4 of the API of Intel's Provisioning Certification Service (PCS), which a caching service (PCCS) mirrors.
+// A client for version 4 of the API of Intel's Provisioning Certification Service (PCS), which a caching service (PCCS)
+// mirrors.
 import { Buffer } from "node:buffer";
 import { badOption } from "../../env/index.ts";
 import { extensionOf, type ParsedCertificate } from "../../tickets/certificates/index.ts";
@@ -8,7 +9,11 @@ import { type Collateral, type PlatformKind, undecided } from "./collateral.ts";
 const DISTRIBUTION_POINTS = "2.5.29.31";
 const INTEL_HOST = "api.trustedservices.intel.com";
 
-/** Returns the URL without the API's own path, which Intel's configuration files include. @throws `bad-option` */
+/**
+ * Returns the URL without the API's own path, which Intel's configuration files include.
+ *
+ * @throws `bad-option`
+ */
 export function checkServiceUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const isLocal = url?.protocol === "http:" && /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
@@ -64,7 +69,10 @@ function succeeded(url: string, answer: HttpAnswer): HttpAnswer {
   throw undecided(`${url} returned status ${answer.status}`);
 }
 
-/** A PCCS serves the root's list itself. Intel publishes it at the URL in the root certificate, which is read from our own copy. */
+/**
+ * A PCCS serves the root's list itself. Intel publishes it at the URL in the root certificate, which is read from our
+ * own copy.
+ */
 async function getRootList(base: string, root: ParsedCertificate, signal: AbortSignal): Promise<HttpAnswer> {
   const url = `${base}/sgx/certification/v4/rootcacrl`;
   const answer = new URL(base).hostname === INTEL_HOST ? undefined : await getThroughProxy(url, signal);

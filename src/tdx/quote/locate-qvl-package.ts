@@ -9,7 +9,8 @@ const FIX = `run \`npm install ${NAME}@latest\``;
 /**
  * Returns the path of dcap-qvl without loading it.
  *
- * @param importers - the files to resolve it from. In a bundle this module may have no usable URL, so the main script comes second
+ * @param importers - the files to resolve it from. In a bundle this module may have no usable URL, so the main script
+ * comes second
  * @throws `bad-option`
  */
 export function locateQvl(importers: readonly (string | undefined)[] = [import.meta.url, process.argv[1]]): string {

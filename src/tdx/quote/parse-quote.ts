@@ -1,4 +1,5 @@
-// The layout of quote versions 4 and 5, from Intel's "TDX DCAP Quoting Library API", appendix A. Numbers are little-endian.
+// The layout of quote versions 4 and 5, from Intel's "TDX DCAP Quoting Library API", appendix A. Numbers are
+// little-endian.
 import { Buffer } from "node:buffer";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
@@ -25,7 +26,9 @@ export interface ParsedQuote {
   readonly signed: Uint8Array;
   readonly signature: Uint8Array;
   readonly attestationKey: Uint8Array;
-  /** The quoting enclave's report, which the processor signs. It holds the hash of `attestationKey` and `enclaveData`. */
+  /**
+   * The quoting enclave's report, which the processor signs. It holds the hash of `attestationKey` and `enclaveData`.
+   */
   readonly enclaveReport: Uint8Array;
   readonly enclaveSignature: Uint8Array;
   readonly enclaveData: Uint8Array;
@@ -33,7 +36,11 @@ export interface ParsedQuote {
   readonly chain: Uint8Array;
 }
 
-/** Splits a quote into its parts, and ignores any padding after it. @throws TicketObjection */
+/**
+ * Splits a quote into its parts, and ignores any padding after it.
+ *
+ * @throws TicketObjection
+ */
 export function parseQuote(bytes: Uint8Array): ParsedQuote {
   if (bytes.length > LIMITS.tdxQuoteBytesMax) {
     throw new TicketObjection(`the quote is too large: ${bytes.length} bytes, at most ${LIMITS.tdxQuoteBytesMax}`);

@@ -1,4 +1,5 @@
-// Checks that take a fraction of a millisecond. Only a quote that a genuine processor has signed may cause a fetch or occupy the worker thread.
+// Checks that take a fraction of a millisecond. Only a quote that a genuine processor has signed may cause a fetch or
+// occupy the worker thread.
 import { Buffer } from "node:buffer";
 import { createHash, createPublicKey, type KeyObject, verify } from "node:crypto";
 import { TicketObjection } from "../../discovery/index.ts";
@@ -56,7 +57,11 @@ export class QuoteScreen {
     this.#root = root;
   }
 
-  /** Returns the processor that signed the quote. @throws TicketObjection */
+  /**
+   * Returns the processor that signed the quote.
+   *
+   * @throws TicketObjection
+   */
   check(quote: ParsedQuote, atMs: number): CertifiedProcessor {
     checkAttributes(quote);
     const processor = this.#verifyCertificateChain(quote.chain);

@@ -37,11 +37,17 @@ interface QueuedJob {
   reject(reason: Error): void;
 }
 
-/** Runs dcap-qvl in a worker thread, one job at a time. The thread starts on demand, and keeps the process alive only while it has work. */
+/**
+ * Runs dcap-qvl in a worker thread, one job at a time. The thread starts on demand, and keeps the process alive only
+ * while it has work.
+ */
 export class QvlThread {
   readonly #path: string;
   readonly #times: { readonly jobMs: number; readonly idleMs: number };
-  /** The jobs of each source. Sources take turns, so a busy one delays each of the others by one job at most. No list is empty. */
+  /**
+   * The jobs of each source. Sources take turns, so a busy one delays each of the others by one job at most. No list is
+   * empty.
+   */
   readonly #bySource = new Map<string, QueuedJob[]>();
   #worker: Worker | undefined;
   #current: QueuedJob | undefined;

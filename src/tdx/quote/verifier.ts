@@ -12,13 +12,19 @@ import { parseQuote } from "./parse-quote.ts";
 import { hashOf, QuoteScreen } from "./prechecks.ts";
 import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
 
-/** A verdict lasts between one and two times this. If many ended together, their peers would be disconnected while they wait for the thread. */
+/**
+ * A verdict lasts between one and two times this. If many ended together, their peers would be disconnected while they
+ * wait for the thread.
+ */
 const VERDICT_MS_MIN = 12 * 3_600_000;
 const ANSWERS_MAX = 4_096;
 /** Far more than Intel has. Only a certificate under the root can add one. */
 const PLATFORMS_MAX = 256;
 
-/** dcap-qvl reports every fault as a plain `Error`. A message that is missing here still counts as a fault, and is quoted. */
+/**
+ * dcap-qvl reports every fault as a plain `Error`. A message that is missing here still counts as a fault, and is
+ * quoted.
+ */
 const QUOTE_REASONS: readonly (readonly [RegExp, string])[] = [
   [/^Certificate is revoked/, "a certificate in the quote has been revoked"],
   [
@@ -55,7 +61,9 @@ AiEA4J0lrHoMs+Xo5o/sX6O9QWxHRAvZUGOdRQ7cvqRXaqI=
 -----END CERTIFICATE-----
 `;
 
-/** Intel's verdict on the platform, the TDX module and the quoting enclave together. A revoked level is always rejected. */
+/**
+ * Intel's verdict on the platform, the TDX module and the quoting enclave together. A revoked level is always rejected.
+ */
 export type TcbStatus =
   | "UpToDate"
   | "SWHardeningNeeded"
@@ -123,7 +131,8 @@ export class QuoteVerifier {
     const collateral = await this.#platforms
       .obtain(`${platform.fmspc} ${platform.ca}`, () => new CollateralCache(platform, this.#supply))
       .get(env, atMs, isAdmitted);
-    // Anyone can re-encode a genuine quote in countless ways. The key covers only what is signed, so all of them share one job.
+    // Anyone can re-encode a genuine quote in countless ways. The key covers only what is signed, so all of them share
+    // one job.
     const key = hashOf(collateral.id, id, quote.enclaveReport, quote.signed);
     const answer = await this.#answers.obtain(key, () => {
       const fields = { ...collateral.fields, pck_certificate_chain: chainPem };
@@ -175,8 +184,9 @@ function reasonForQuote(error: string): string {
 }
 
 /**
- * dcap-qvl cannot verify collateral alone, but it does so before it looks at a quote's certificates. With this quote, which has none, it
- * either names a fault of the collateral or complains about the missing certificates. No peer has any influence on that answer.
+ * dcap-qvl cannot verify collateral alone, but it does so before it looks at a quote's certificates. With this quote,
+ * which has none, it either names a fault of the collateral or complains about the missing certificates. No peer has
+ * any influence on that answer.
  */
 function blankQuote(): Uint8Array {
   const [signedBytes, proofBytes] = [632, 590];

@@ -37,11 +37,16 @@ export class ConfigfsTsm {
     this.#env = env;
   }
 
-  /** Resolves with undefined outside a TDX guest. The quote may have trailing padding. @throws `bad-option` */
+  /**
+   * Resolves with undefined outside a TDX guest. The quote may have trailing padding.
+   *
+   * @throws `bad-option`
+   */
   quote(reportData: Uint8Array): Promise<Uint8Array | undefined> {
     const reason = (): Error => noQuote(`no answer within ${LIMITS.tdxQuoteMsMax / 1_000} s; ${CHECK_SERVICE}`);
     return withTimeout(this.#env, { timeoutMs: LIMITS.tdxQuoteMsMax, reason }, async (signal) => {
-      // The kernel serves one request at a time. Each waiting request would block one of Node's four threads, which also write the Raft log.
+      // The kernel serves one request at a time. Each waiting request would block one of Node's four threads, which
+      // also write the Raft log.
       while (this.#running !== undefined) await orAborted(this.#running, signal);
       const request = this.#requestWithRetries(reportData, signal);
       const release = (): void => {

@@ -1,12 +1,15 @@
-// A TDX ticket: the time of issue and the expiry in milliseconds, and the length-prefixed quote. The times and the length are varints.
-// A quote of up to 8,178 bytes, without its padding, fits `LIMITS.ticketBytesMax`.
+// A TDX ticket: the time of issue and the expiry in milliseconds, and the length-prefixed quote. The times and the
+// length are varints. A quote of up to 8,178 bytes, without its padding, fits `LIMITS.ticketBytesMax`.
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { LIMITS } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 
-/** The class carries the version of the format, so a node can present an old and a new ticket during an upgrade. Since 0.3.0. */
+/**
+ * The class carries the version of the format, so a node can present an old and a new ticket during an upgrade. Since
+ * 0.3.0.
+ */
 export const TDX_CLASS: UniqueId = UniqueId.from("mosaik/tdx/ticket/1");
 
 /** Domain separation: other software in the guest may request quotes too. */

@@ -27,7 +27,10 @@ const REPORT_DATA_BYTES = 64;
 
 /** How a node gets its own quote. */
 export type QuoteOptions = Options<{
-  /** Returns a quote for 64 bytes of report data. Use it for a cloud with its own agent, or in tests. Default: the kernel's configfs-tsm. */
+  /**
+   * Returns a quote for 64 bytes of report data. Use it for a cloud with its own agent, or in tests. Default: the
+   * kernel's configfs-tsm.
+   */
   quote: (reportData: Uint8Array) => Promise<Uint8Array>;
 }>;
 
@@ -37,8 +40,8 @@ type QuoteSource = (reportData: Uint8Array) => Promise<Uint8Array | undefined>;
 let kernel: ConfigfsTsm | undefined;
 
 /**
- * Presents a quote of this guest that is bound to this node's id. The node renews it before it expires, and does not verify it.
- * Keep the node's key inside the guest, because a host that can read `dataDir` can impersonate the node.
+ * Presents a quote of this guest that is bound to this node's id. The node renews it before it expires, and does not
+ * verify it. Keep the node's key inside the guest, because a host that can read `dataDir` can impersonate the node.
  *
  * @throws `bad-option`. The returned function also rejects with it if it gets no quote, for example outside a TDX guest
  * @experimental
@@ -69,7 +72,8 @@ export function tdxTicket(
 }
 
 /**
- * Returns the registers of this guest, or undefined outside a TDX guest. Pass them as `accept` to admit guests that were started the same way.
+ * Returns the registers of this guest, or undefined outside a TDX guest. Pass them as `accept` to admit guests that
+ * were started the same way.
  *
  * @throws `bad-option` if this is a guest but it gets no quote, for example because configfs is not mounted
  * @experimental

@@ -38,7 +38,10 @@ const STATUSES: readonly TcbStatus[] = [
   "TDRelaunchAdvised",
   "TDRelaunchAdvisedConfigurationNeeded",
 ];
-/** Streams and services disconnect a peer if a validator takes `QUESTION_MS_MAX`, but keep it while the validator is undecided. */
+/**
+ * Streams and services disconnect a peer if a validator takes `QUESTION_MS_MAX`, but keep it while the validator is
+ * undecided.
+ */
 const VERIFY_MS_MAX = QUESTION_MS_MAX / 2;
 
 /** A peer counts as admitted for this long after its verdict has ended, which is when it is validated again. */
@@ -66,7 +69,8 @@ interface TdxPolicy {
  * matches one rule in `accept`. Needs the package `@phala/dcap-qvl`. Share one validator between rules, because it
  * caches collateral and results.
  *
- * Ticket times come from the guest's clock, which its host controls. So `maxAgeMs` and `notBefore` catch stale tickets, but do not prove freshness.
+ * Ticket times come from the guest's clock, which its host controls. So `maxAgeMs` and `notBefore` catch stale tickets,
+ * but do not prove freshness.
  *
  * @throws `bad-option`
  * @experimental
@@ -76,16 +80,20 @@ export function tdxValidator(
     /** The images to admit, from `buildImage` or `ownMeasurements`. */
     readonly accept: OneOrMore<MeasurementRule>;
     /**
-     * Where to get Intel's revocation lists and ratings. If they cannot be renewed, the node logs a warning when it checks a ticket, at most once an
-     * hour. Once they have expired, usually after a month, new guests have to wait. Admitted guests are checked against the last collateral and stay,
-     * so the node misses any revocation during the outage. A node that starts during an outage admits no guest until it ends.
+     * Where to get Intel's revocation lists and ratings. If they cannot be renewed, the node logs a warning when it
+     * checks a ticket, at most once an hour. Once they have expired, usually after a month, new guests have to wait.
+     * Admitted guests are checked against the last collateral and stay, so the node misses any revocation during the
+     * outage. A node that starts during an outage admits no guest until it ends.
      */
     readonly collateral: CollateralSource;
   } & RootOptions &
     Options<{
       /** The TCB statuses to admit. Default: only `UpToDate`. */
       status: OneOrMore<TcbStatus>;
-      /** Limits how long a ticket is accepted after its issue, by the guest's clock. Keep the guests' `expiresInMs` at or below it. */
+      /**
+       * Limits how long a ticket is accepted after its issue, by the guest's clock. Keep the guests' `expiresInMs` at
+       * or below it.
+       */
       maxAgeMs: number;
       /** Rejects tickets that were issued with a longer `expiresInMs`. */
       maxLifetimeMs: number;

@@ -39,7 +39,8 @@ export class Output {
   }
 
   /**
-   * Waits while a slow reader is behind. A command that prints without end calls it between lines, because unread output stays in memory.
+   * Waits while a slow reader is behind. A command that prints without end calls it between lines, because unread
+   * output stays in memory.
    *
    * @throws the reason of `signal`
    */
@@ -68,7 +69,10 @@ export interface TextWriter {
   off?(event: string, listener: () => void): unknown;
 }
 
-/** Characters that change what a terminal shows: all control characters but the line end, marks of direction, and the invisible byte order mark. */
+/**
+ * Characters that change what a terminal shows: all control characters but the line end, marks of direction, and the
+ * invisible byte order mark.
+ */
 const CONTROL = /[^\P{Cc}\n]|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 
 /** Shows control characters as `\u001b`, so that texts of peers and users cannot steer a terminal. */
@@ -84,8 +88,8 @@ export function oneLine(text: string): string {
 /**
  * JSON on one line. Control characters that JSON allows are escaped as well, so the value stays the same.
  *
- * Values of a network may hold more than JSON knows: bytes become base64, a bigint, `NaN` and `Infinity` become strings, and a map
- * becomes the list of its entries. See `tagged` for a form that keeps the types.
+ * Values of a network may hold more than JSON knows: bytes become base64, a bigint, `NaN` and `Infinity` become
+ * strings, and a map becomes the list of its entries. See `tagged` for a form that keeps the types.
  */
 export function jsonText(value: unknown): string {
   let hasMinusZero = false;

@@ -21,7 +21,10 @@ export function readCertificate(der: Uint8Array): ParsedCertificate {
   return { ...fields, der, key: soundKeyOf(fields) };
 }
 
-/** Reads all certificates in a PEM text. Returns undefined if there are none or one is damaged, as in a half-written file. */
+/**
+ * Reads all certificates in a PEM text. Returns undefined if there are none or one is damaged, as in a half-written
+ * file.
+ */
 export function readPemCertificates(text: string): readonly ParsedCertificate[] | undefined {
   const blocks = pemBlocks(text, /^CERTIFICATE$/);
   if (blocks.length === 0 || blocks.length !== countPemBlocks(text, "CERTIFICATE-----")) return undefined;

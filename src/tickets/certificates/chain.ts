@@ -9,12 +9,14 @@ const WEAK_KEY = "has a weak or unsupported key";
 export type CertificateChain = readonly [leaf: ParsedCertificate, ...intermediates: ParsedCertificate[]];
 
 /**
- * Tries every path from the leaf to a root, so the order of the intermediates does not matter and spare ones do no harm. A root is any trusted
- * CA certificate, self-signed or not, and its own constraints apply.
+ * Tries every path from the leaf to a root, so the order of the intermediates does not matter and spare ones do no
+ * harm. A root is any trusted CA certificate, self-signed or not, and its own constraints apply.
  *
- * A ticket holds at most four intermediates and a path uses each only once, so there are at most 65 paths, with 16 signatures between them to verify.
+ * A ticket holds at most four intermediates and a path uses each only once, so there are at most 65 paths, with 16
+ * signatures between them to verify.
  *
- * @returns when the longest-lived valid path expires, or else why no path is valid, or undefined if no path leads to a root
+ * @returns when the longest-lived valid path expires, or else why no path is valid, or undefined if no path leads to a
+ * root
  */
 export function endOfChain(
   [leaf, ...intermediates]: CertificateChain,

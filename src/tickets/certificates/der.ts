@@ -20,7 +20,11 @@ export interface DerValue {
   readonly whole: Uint8Array;
 }
 
-/** Splits bytes into consecutive values. It does not descend into them, so no input can cause recursion. @throws DecodeError */
+/**
+ * Splits bytes into consecutive values. It does not descend into them, so no input can cause recursion.
+ *
+ * @throws DecodeError
+ */
 export function readValues(bytes: Uint8Array): readonly DerValue[] {
   const values: DerValue[] = [];
   let at = 0;
@@ -39,7 +43,11 @@ export function readValues(bytes: Uint8Array): readonly DerValue[] {
   return values;
 }
 
-/** Reads bytes that hold exactly one value. @throws DecodeError */
+/**
+ * Reads bytes that hold exactly one value.
+ *
+ * @throws DecodeError
+ */
 export function readValue(bytes: Uint8Array): DerValue {
   const [value, more] = readValues(bytes);
   if (value === undefined || more !== undefined) throw new DecodeError("expected exactly one DER value");
@@ -57,14 +65,22 @@ export function itemsOf(value: DerValue | undefined, tag: number = TAG.sequence)
   return readValues(contentOf(value, tag));
 }
 
-/** Returns the bytes of a bit string that has whole bytes. @throws DecodeError */
+/**
+ * Returns the bytes of a bit string that has whole bytes.
+ *
+ * @throws DecodeError
+ */
 export function bytesOf(value: DerValue | undefined): Uint8Array {
   const content = contentOf(value, TAG.bitString);
   if (content[0] !== 0) throw new DecodeError("DER bit string has unused bits");
   return content.subarray(1);
 }
 
-/** Returns an object id in its dotted form. @throws DecodeError */
+/**
+ * Returns an object id in its dotted form.
+ *
+ * @throws DecodeError
+ */
 export function objectIdOf(value: DerValue | undefined): string {
   const content = contentOf(value, TAG.objectId);
   if ((content.at(-1) ?? 0x80) >= 0x80) throw new DecodeError("truncated DER object id");

@@ -1,4 +1,5 @@
-// Parses a certificate (RFC 5280, section 4). Node's `X509Certificate` exposes neither path lengths nor critical extensions, and takes half a millisecond.
+// Parses a certificate (RFC 5280, section 4). Node's `X509Certificate` exposes neither path lengths nor critical
+// extensions, and takes half a millisecond.
 import { Buffer } from "node:buffer";
 import type { JsonWebKey } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
@@ -100,7 +101,11 @@ export function namesIssuer(certificate: CertificateFields, issuer: CertificateF
   return Buffer.compare(certificate.issuer, issuer.subject) === 0;
 }
 
-/** Returns the value of one extension, by its dotted id. @throws DecodeError */
+/**
+ * Returns the value of one extension, by its dotted id.
+ *
+ * @throws DecodeError
+ */
 export function extensionOf({ signed }: CertificateFields, id: string): Uint8Array | undefined {
   return readExtensions(itemsOf(readValue(signed)).find(({ tag }) => tag === CONTEXT_TAG.extensions)).get(id)?.bytes;
 }

@@ -21,7 +21,8 @@ type Parsed = TrustedRoots | string;
 /**
  * Validates the `roots` option, and returns a function that reads the roots.
  *
- * Files are read on every call and parsed again if they have changed, so a `network.update({})` right after a change uses the new roots.
+ * Files are read on every call and parsed again if they have changed, so a `network.update({})` right after a change
+ * uses the new roots.
  *
  * @throws `bad-option`
  */

@@ -34,7 +34,11 @@ const HASHES: Readonly<Record<string, string>> = {
   "2.16.840.1.101.3.4.2.3": "sha512",
 };
 
-/** Returns undefined for an algorithm that is weak or not supported. @throws DecodeError */
+/**
+ * Returns undefined for an algorithm that is weak or not supported.
+ *
+ * @throws DecodeError
+ */
 export function readSignatureScheme(algorithm: DerValue | undefined): SignatureScheme | undefined {
   const [id, parameters] = itemsOf(algorithm);
   if (objectIdOf(id) !== RSA_PSS.id) return SCHEMES[objectIdOf(id)];
@@ -44,7 +48,12 @@ export function readSignatureScheme(algorithm: DerValue | undefined): SignatureS
   return hash === undefined ? undefined : { keyType: "rsa", hash, isPss: true };
 }
 
-/** Reads a public key as a JWK, which Node imports several times as fast as DER. Returns undefined for another kind of key. @throws DecodeError */
+/**
+ * Reads a public key as a JWK, which Node imports several times as fast as DER. Returns undefined for another kind of
+ * key.
+ *
+ * @throws DecodeError
+ */
 export function readJwk(info: DerValue | undefined): JsonWebKey | undefined {
   const [algorithm, bits] = itemsOf(info);
   const [id, parameter] = itemsOf(algorithm);

@@ -9,9 +9,9 @@ import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 /**
  * A ticket's class is the hash of its format name, so a new format needs a new class.
  *
- * The leaf comes first. Versions before 0.3.0 follow the other certificates only in order, so they are sent depth first, valid ones first. The leaf's
- * key signs `DOMAIN`, the 32-byte peer id, the expiry and the length-prefixed leaf. RSA uses PKCS #1 v1.5 and ECDSA uses IEEE P1363, both with
- * SHA-256.
+ * The leaf comes first. Versions before 0.3.0 follow the other certificates only in order, so they are sent depth
+ * first, valid ones first. The leaf's key signs `DOMAIN`, the 32-byte peer id, the expiry and the length-prefixed leaf.
+ * RSA uses PKCS #1 v1.5 and ECDSA uses IEEE P1363, both with SHA-256.
  */
 export const CERTIFICATE_CLASS = UniqueId.from("mosaik/tickets/certificate/1");
 

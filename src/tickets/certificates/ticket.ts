@@ -10,17 +10,24 @@ import { type CertificateChain, endOfPath, problemWithLeaf, problemWithTime } fr
 import { namesIssuer } from "./fields.ts";
 import { CERTIFICATE_CLASS, encodeProof, signProof } from "./ticket-codec.ts";
 
-/** A certificate may last for years. The ticket expires sooner, so the node picks up a replaced certificate within this time. */
+/**
+ * A certificate may last for years. The ticket expires sooner, so the node picks up a replaced certificate within this
+ * time.
+ */
 const TICKET_MS_MAX = 3_600_000;
 
 /**
- * Creates tickets from a certificate issued by your CA, by signing this node's id with its key. A ticket lasts an hour, or until the certificate
- * expires. The files are read again for each ticket, so you can renew them in place. `certificateValidator` validates the ticket.
+ * Creates tickets from a certificate issued by your CA, by signing this node's id with its key. A ticket lasts an hour,
+ * or until the certificate expires. The files are read again for each ticket, so you can renew them in place.
+ * `certificateValidator` validates the ticket.
  *
  * @throws `bad-option`
  */
 export function certificateTicket(files: {
-  /** The path of a PEM file: the certificate and its intermediates, in any order. If the key has several valid certificates, the first is used. */
+  /**
+   * The path of a PEM file: the certificate and its intermediates, in any order. If the key has several valid
+   * certificates, the first is used.
+   */
   readonly certificate: string;
   /** The path of a PEM file with the unencrypted key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519. */
   readonly key: string;
@@ -45,12 +52,14 @@ export function certificateTicket(files: {
     const untilMs = Math.min(leaf.notAfterMs, nowMs + TICKET_MS_MAX);
     const proof = signProof(key, self, { leaf: leaf.der, intermediates: [], untilMs });
     const current = certificates.filter((one) => nowMs < one.notAfterMs);
-    // Expired issuers are included if they fit, so that a validator that needs one can report why it rejects the ticket.
+    // Expired issuers are included if they fit, so that a validator that needs one can report why it rejects the
+    // ticket.
     for (const candidates of [new Set([...current, ...certificates]), current]) {
       const issuers = issuersOf(leaf, [...candidates]);
       const data = encodeProof({ ...proof, intermediates: issuers.map(({ der }) => der) });
       if (issuers.length >= LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) continue;
-      // Only validators know which issuers are spare, so an issuer's expiry brings the renewal forward but does not end the proof.
+      // Only validators know which issuers are spare, so an issuer's expiry brings the renewal forward but does not end
+      // the proof.
       const renewMs = Math.min(untilMs, endOfPath(issuers.filter((one) => current.includes(one))));
       return Object.freeze({ class: CERTIFICATE_CLASS, data, expires: new Date(renewMs) });
     }
@@ -81,8 +90,9 @@ function leafOf(certificates: CertificateChain, key: KeyObject, nowMs: number): 
 }
 
 /**
- * Returns the certificates on any path up from the leaf, without duplicates. Roots are omitted, because validators already have them. The order
- * is depth first, so versions before 0.3.0, which do not search, find a whole path at the start.
+ * Returns the certificates on any path up from the leaf, without duplicates. Roots are omitted, because validators
+ * already have them. The order is depth first, so versions before 0.3.0, which do not search, find a whole path at the
+ * start.
  */
 function issuersOf(leaf: ParsedCertificate, candidates: readonly ParsedCertificate[]): readonly ParsedCertificate[] {
   const found = [leaf];

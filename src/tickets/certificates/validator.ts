@@ -22,13 +22,17 @@ export function certificateValidator(
     /**
      * Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check.
      *
-     * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys are RSA (2048 to 8192 bits),
-     * P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or servers. Name constraints, unknown critical extensions,
-     * SHA-1 or MD5 signatures, compressed points and X.509 v1 CAs are rejected.
+     * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys
+     * are RSA (2048 to 8192 bits), P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or
+     * servers. Name constraints, unknown critical extensions, SHA-1 or MD5 signatures, compressed points and X.509 v1
+     * CAs are rejected.
      */
     readonly roots: OneOrMore<string>;
   } & Options<{
-    /** DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not expanded. Default: any name. */
+    /**
+     * DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not
+     * expanded. Default: any name.
+     */
     names: OneOrMore<string>;
   }>,
 ): TicketValidator {

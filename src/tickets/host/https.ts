@@ -46,7 +46,8 @@ export interface Route {
 export async function requestJson(url: string, init: JsonRequest, route: Route = {}): Promise<HttpAnswer> {
   try {
     const response = await send(url, init, route);
-    // An agent's options override those of the request. Some agents also pass off the proxy's own response as the server's.
+    // An agent's options override those of the request. Some agents also pass off the proxy's own response as the
+    // server's.
     if (route.agent !== undefined && new URL(url).protocol === "https:" && !isVerified(response.socket)) {
       response.destroy();
       throw unreachable(url, `status ${response.statusCode} without a verified certificate`);
@@ -91,7 +92,11 @@ export async function readAnswer(
   return { status, headers, bytes: whole, body: parseJsonObject(savedText(whole.toString())) };
 }
 
-/** Returns the body of a successful response. @throws TicketObjection, undecided */
+/**
+ * Returns the body of a successful response.
+ *
+ * @throws TicketObjection, undecided
+ */
 export function bodyOf(url: string, { status, body }: JsonAnswer): JsonObject {
   if (status === 200 && body !== undefined) return body;
   const isRedirect = status >= 300 && status < 400;

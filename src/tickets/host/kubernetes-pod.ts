@@ -6,13 +6,20 @@ import { readSmallFile } from "./read-credential-file.ts";
 
 const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** This process's Kubernetes pod. Its token grants access to the API server, so it leaves this file only in requests to that server. */
+/**
+ * This process's Kubernetes pod. Its token grants access to the API server, so it leaves this file only in requests to
+ * that server.
+ */
 export interface Pod {
   /** The claims of the pod's token. */
   readonly claims: JsonObject;
   /** The origin of the API server. */
   readonly server: string;
-  /** Calls the API server, never through a proxy, with the pod's token, trusting only the pod's CA. @throws TicketObjection, undecided */
+  /**
+   * Calls the API server, never through a proxy, with the pod's token, trusting only the pod's CA.
+   *
+   * @throws TicketObjection, undecided
+   */
   ask(path: `/${string}`, request: Pick<JsonRequest, "signal" | "body" | "holdsProcess">): Promise<JsonAnswer>;
 }
 

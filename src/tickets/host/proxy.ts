@@ -1,4 +1,5 @@
-// Fetches an issuer's public documents through the process's proxy. TLS runs end to end, so the proxy cannot replace the keys.
+// Fetches an issuer's public documents through the process's proxy. TLS runs end to end, so the proxy cannot replace
+// the keys.
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 // Default imports, because a named import would not see a `globalAgent` that the application assigns.
 import http from "node:http";
@@ -23,8 +24,9 @@ interface NamedRoute {
 }
 
 /**
- * Tries the first proxy, and then all other routes, because a custom agent may be no proxy at all, and an issuer inside the network is often
- * missing from `NO_PROXY`. For plain HTTP, which is only allowed on loopback, the order is reversed, because a proxy could change the response.
+ * Tries the first proxy, and then all other routes, because a custom agent may be no proxy at all, and an issuer inside
+ * the network is often missing from `NO_PROXY`. For plain HTTP, which is only allowed on loopback, the order is
+ * reversed, because a proxy could change the response.
  *
  * @param report - receives the state of all routes whenever it changes, for the message of a caller that times out
  * @throws TicketObjection, undecided
@@ -90,7 +92,10 @@ function proxiesFor(url: URL): readonly NamedRoute[] {
   return [...routes, { name: "with the proxy", get }];
 }
 
-/** Matches `NO_PROXY`: `*`, domains with their subdomains, addresses and CIDR ranges. Domains and addresses may have a port. */
+/**
+ * Matches `NO_PROXY`: `*`, domains with their subdomains, addresses and CIDR ranges. Domains and addresses may have a
+ * port.
+ */
 export function isExempt({ hostname, port }: URL, list: string): boolean {
   const bare = (name: string): string => name.replaceAll(/[[\]]|\.$/g, "");
   const host = bare(hostname);
@@ -149,7 +154,9 @@ function openTunnel(variable: string, url: URL, signal: AbortSignal): Promise<So
   });
 }
 
-/** `fetch` cannot insist on a verified certificate if its dispatcher does not, so the connection is inspected instead. */
+/**
+ * `fetch` cannot insist on a verified certificate if its dispatcher does not, so the connection is inspected instead.
+ */
 async function fetchJson(url: URL, signal: AbortSignal): Promise<HttpAnswer> {
   const verified: boolean[] = [];
   const inspect = (message: unknown): void => {

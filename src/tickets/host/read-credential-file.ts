@@ -6,7 +6,8 @@ import { savedText } from "../../identity/index.ts";
 import { fieldAt } from "../validation-helpers.ts";
 
 /**
- * Reads a small credential file, as `savedText` does, without caching. The read is synchronous, so that a validator can return in the same tick.
+ * Reads a small credential file, as `savedText` does, without caching. The read is synchronous, so that a validator can
+ * return in the same tick.
  *
  * @param name - what messages call the file
  * @throws TicketObjection, undecided

@@ -19,7 +19,10 @@ const SIGNATURES = {
   Ed25519: { hash: null, options: {} },
 } as const satisfies Record<string, { hash: string | null; options: SigningOptions }>;
 
-/** The hash size of each algorithm that uses a shared secret. The secret must be at least as long (RFC 7518, section 3.2). */
+/**
+ * The hash size of each algorithm that uses a shared secret. The secret must be at least as long (RFC 7518, section
+ * 3.2).
+ */
 export const HMAC_BYTES = { HS256: 32, HS384: 48, HS512: 64 } as const;
 
 export type PairAlgorithm = keyof typeof SIGNATURES;

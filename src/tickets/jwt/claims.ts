@@ -61,7 +61,11 @@ export function checkClaims(claims: JsonObject, rule: ClaimRule, peer: PeerId, n
   return new Date(checkTimes(claims, rule, nowMs));
 }
 
-/** Reads a time claim, in milliseconds. @throws TicketObjection */
+/**
+ * Reads a time claim, in milliseconds.
+ *
+ * @throws TicketObjection
+ */
 export function timeOf(claims: JsonObject, name: "exp" | "nbf" | "iat"): number | undefined {
   const seconds = claims[name];
   if (seconds === undefined) return undefined;
@@ -69,7 +73,11 @@ export function timeOf(claims: JsonObject, name: "exp" | "nbf" | "iat"): number 
   return Math.max(0, Math.min(Math.floor(seconds * 1_000), TIME_MS_MAX));
 }
 
-/** Copies the `claims` option, which must be plain JSON. @throws `bad-option` */
+/**
+ * Copies the `claims` option, which must be plain JSON.
+ *
+ * @throws `bad-option`
+ */
 export function checkClaimsOption(value: unknown = {}): JsonObject {
   if (!isJsonObject(value)) throw badOption("claims", `must be an object, got ${kindOf(value)}`);
   return copyJson("claims", value, 0) as JsonObject;

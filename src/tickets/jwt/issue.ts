@@ -36,7 +36,8 @@ export function jwtTicket(token: string): Ticket {
 }
 
 /**
- * Signs a token for one peer. The ticket's `data` holds the token's text, which you can pass to `jwtTicket` on another host.
+ * Signs a token for one peer. The ticket's `data` holds the token's text, which you can pass to `jwtTicket` on another
+ * host.
  *
  * @throws `bad-option`
  */
@@ -48,10 +49,14 @@ export function issueJwt(
     /** The expiry is rounded up to a whole second. */
     readonly expiresInMs: number;
   } & Options<{
-    /** Such as `PS512`. It must suit the key. Default: the `alg` of a JWK, or else RS256 for RSA and HS256 for a secret. */
+    /**
+     * Such as `PS512`. It must suit the key. Default: the `alg` of a JWK, or else RS256 for RSA and HS256 for a secret.
+     */
     algorithm: string;
     issuer: string;
-    /** Default: the peer's id. With a different subject, the audience `mosaik:<peer-id>` binds the token to the peer. */
+    /**
+     * Default: the peer's id. With a different subject, the audience `mosaik:<peer-id>` binds the token to the peer.
+     */
     subject: string;
     audience: OneOrMore<string>;
     /** Additional claims, as plain JSON. */

@@ -3,7 +3,10 @@ import { orAborted, type RunningEnv, tryWithin, withTimeout } from "../../env/in
 import { type KeySet, keySetOf } from "./key-set.ts";
 import { fetchKeys, findKeysUrl, type GetJson } from "./openid.ts";
 
-/** The timeout for both requests of a fetch, so that a new peer is admitted within five seconds of an unresponsive issuer's recovery. */
+/**
+ * The timeout for both requests of a fetch, so that a new peer is admitted within five seconds of an unresponsive
+ * issuer's recovery.
+ */
 const FETCH_MS_MAX = 2_500;
 /** Tokens trigger at most one fetch per interval, whichever keys they name. */
 const FETCH_INTERVAL_MS = 1_000;
@@ -40,7 +43,11 @@ export class IssuerKeys {
     return this.#keys;
   }
 
-  /** Resolves once there are keys. @throws TicketObjection, undecided */
+  /**
+   * Resolves once there are keys.
+   *
+   * @throws TicketObjection, undecided
+   */
   async prepare(env: RunningEnv): Promise<void> {
     if (this.#keys.usable.length === 0) await this.#joinOrStartFetch(env);
     else this.#refreshIfStale(env);
@@ -65,7 +72,8 @@ export class IssuerKeys {
   }
 
   /**
-   * Fetches the keys until they satisfy `isEnough`. Returns false if even a fetch that started after this call does not.
+   * Fetches the keys until they satisfy `isEnough`. Returns false if even a fetch that started after this call does
+   * not.
    *
    * @throws TicketObjection, undecided
    */

@@ -13,7 +13,10 @@ export interface SkippedKey {
   readonly problem: string;
 }
 
-/** A set may hold keys for other purposes (RFC 7517, section 5). They are remembered, so that a rejection can report them. */
+/**
+ * A set may hold keys for other purposes (RFC 7517, section 5). They are remembered, so that a rejection can report
+ * them.
+ */
 export interface KeySet {
   readonly usable: readonly SignatureKey[];
   readonly skipped: readonly SkippedKey[];
@@ -69,7 +72,10 @@ function allows({ algorithms }: SignatureKey, algorithm: string): boolean {
   return algorithms.some((name) => name === algorithm);
 }
 
-/** Detects a secret that the issuer and this node have saved differently. The token is still rejected, because a secret is its exact bytes. */
+/**
+ * Detects a secret that the issuer and this node have saved differently. The token is still rejected, because a secret
+ * is its exact bytes.
+ */
 function slipOf(key: SignatureKey, { algorithm, signed, signature }: DecodedJws): string | undefined {
   if (!("secret" in key)) return undefined;
   const text = unquotedText(Buffer.from(key.secret).toString());

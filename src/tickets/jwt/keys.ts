@@ -9,7 +9,8 @@ import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./a
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 
 /**
- * A key as PEM, JWK, JWKS or `KeyObject`, or a shared secret. With a shared secret, every node that validates tokens can also issue them.
+ * A key as PEM, JWK, JWKS or `KeyObject`, or a shared secret. With a shared secret, every node that validates tokens
+ * can also issue them.
  *
  * The key determines which algorithms a token may use, unless a JWK's `alg` allows only one:
  *
@@ -18,12 +19,12 @@ import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
  * - RSA (2048 to 8192 bits): RS256, RS384, RS512, PS256, PS384 or PS512.
  * - At least 32 random bytes: HS256; HS384 from 48 bytes, and HS512 from 64.
  *
- * If a token needs a key in a JWKS that cannot be used, the rejection says what is wrong with that key. Keys, certificates and tokens may have a byte
- * order mark, quotes, indentation, lost line ends or `\n` as text, and may be UTF-16 or wrapped in base64. A shared secret is its exact bytes,
- * including a trailing newline.
+ * If a token needs a key in a JWKS that cannot be used, the rejection says what is wrong with that key. Keys,
+ * certificates and tokens may have a byte order mark, quotes, indentation, lost line ends or `\n` as text, and may be
+ * UTF-16 or wrapped in base64. A shared secret is its exact bytes, including a trailing newline.
  *
- * In `mosaik/sim`, `issueJwt` and validators with `keys` use the virtual clock. Use Ed25519 or a shared secret there, because the ES and PS
- * algorithms use real randomness.
+ * In `mosaik/sim`, `issueJwt` and validators with `keys` use the virtual clock. Use Ed25519 or a shared secret there,
+ * because the ES and PS algorithms use real randomness.
  */
 export type JwtKey = string | object | Uint8Array;
 
@@ -34,7 +35,11 @@ type KeyEntry = SignatureKey | SkippedKey;
 /** The object id of PKCS #7 `signedData`, which marks a `.p7b` file of certificates. */
 const PKCS7_BUNDLE = Buffer.from("06092a864886f70d010702", "hex");
 
-/** Reads the keys of a validator. @throws `bad-option` */
+/**
+ * Reads the keys of a validator.
+ *
+ * @throws `bad-option`
+ */
 export function checkVerifyingKeys(value: unknown): KeySet {
   const keys = keySetOf(asList(value).flatMap((one) => readKeys("keys", one, "verify")));
   if (keys.usable.length === 0) throw badOption("keys", "must not be an empty list");
@@ -42,7 +47,12 @@ export function checkVerifyingKeys(value: unknown): KeySet {
   return keys;
 }
 
-/** Reads the key of an issuer. @param algorithm - default: the key's first. @throws `bad-option` */
+/**
+ * Reads the key of an issuer.
+ *
+ * @param algorithm - default: the key's first.
+ * @throws `bad-option`
+ */
 export function checkSigningKey(value: unknown, algorithm?: string): SignatureKey {
   const [key, other] = keySetOf(readKeys("key", value, "sign")).usable;
   if (key === undefined || other !== undefined)
@@ -68,7 +78,10 @@ export function readPublishedKeys(jwks: readonly unknown[]): KeySet {
   );
 }
 
-/** Returns at least one usable key. Only a JWKS may also contain others. Node's errors are dropped because they may quote the key. */
+/**
+ * Returns at least one usable key. Only a JWKS may also contain others. Node's errors are dropped because they may
+ * quote the key.
+ */
 function readKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntry[] {
   if (types.isUint8Array(value)) return [readSecret(option, value)];
   if (types.isCryptoKey(value)) return readKeys(option, KeyObject.from(value), use);

@@ -11,8 +11,8 @@ import type { KeySet } from "./key-set.ts";
 import { readPublishedKeys } from "./keys.ts";
 
 /**
- * Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up, and `report` receives details for its message.
- * The simulator supplies a replacement.
+ * Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up, and `report` receives details for its
+ * message. The simulator supplies a replacement.
  */
 export type GetJson = (url: string, signal: AbortSignal, report?: (state: string) => void) => Promise<unknown>;
 
@@ -27,7 +27,11 @@ export function checkIssuerUrl(issuer: string): void {
   throw badOption("issuer", `${advice}, because keys are fetched from it; alternatively, pass \`keys\``);
 }
 
-/** Returns the URL of the issuer's keys. @throws TicketObjection, or what `get` throws */
+/**
+ * Returns the URL of the issuer's keys.
+ *
+ * @throws TicketObjection, or what `get` throws
+ */
 export async function findKeysUrl(issuer: string, get: GetJson, signal: AbortSignal): Promise<string> {
   const configuration = await get(configurationUrl(issuer), signal);
   const [named, url] = [fieldAt(configuration, "issuer"), fieldAt(configuration, "jwks_uri")];
@@ -66,7 +70,11 @@ export function realGet(issuer: string): GetJson {
   };
 }
 
-/** Returns this process's pod if `issuer` is its cluster's issuer. @throws TicketObjection if only a pod can reach the issuer */
+/**
+ * Returns this process's pod if `issuer` is its cluster's issuer.
+ *
+ * @throws TicketObjection if only a pod can reach the issuer
+ */
 function podOf(issuer: string): Pod | undefined {
   if (CLUSTER_ISSUERS.includes(issuer)) return readPod();
   try {

@@ -55,7 +55,10 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   #peer!: MemoryConnection;
   #incoming!: Pipe;
   #outgoing!: Pipe;
-  /** Dropped when this end is over. Otherwise the other end would keep this whole process in memory, and through it all earlier ones. */
+  /**
+   * Dropped when this end is over. Otherwise the other end would keep this whole process in memory, and through it all
+   * earlier ones.
+   */
   #handlers: ByteStreamHandlers | undefined;
   #isPaused = false;
   #hasPeerEnded = false;
@@ -125,7 +128,10 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     else if (this.#state === "open") this.#markClosed(cause);
   }
 
-  /** @internal Called when the node crashes. If `isSilent`, the peer notices nothing until it sends something and the host is back. */
+  /**
+   * @internal Called when the node crashes. If `isSilent`, the peer notices nothing until it sends something and the
+   * host is back.
+   */
   die(heir: MemoryEndOwner, isSilent: boolean): void {
     if (this.isOver) return;
     this.#state = "dead";

@@ -20,7 +20,10 @@ interface Bound extends DatagramOptions {
 
 const FIRST_FREE_PORT = 40_000;
 
-/** The simulator's UDP. A multicast packet reaches the sockets in the sender's subnet, and any other packet reaches its address from everywhere. */
+/**
+ * The simulator's UDP. A multicast packet reaches the sockets in the sender's subnet, and any other packet reaches its
+ * address from everywhere.
+ */
 export class MemoryDatagrams {
   readonly #delayUs: DatagramDelay;
   readonly #sockets = new Set<Bound>();

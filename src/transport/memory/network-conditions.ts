@@ -19,7 +19,9 @@ export interface NetworkConditions {
   isBlocked?(from: Address, to: Address): boolean;
   /** The rate at which bytes leave on each connection. Undefined means no limit. */
   bytesPerSecond?(from: Address, to: Address): number | undefined;
-  /** The link that all connections in this direction share. It applies in addition to `delayUs` and `bytesPerSecond`. */
+  /**
+   * The link that all connections in this direction share. It applies in addition to `delayUs` and `bytesPerSecond`.
+   */
   linkOf?(from: Address, to: Address): SharedLink | undefined;
   /**
    * The addresses behind a host name, in the resolver's order for `asker`. An empty list means that the name does not
@@ -31,7 +33,10 @@ export interface NetworkConditions {
    * connection. Default: the address itself.
    */
   leadsTo?(from: Address, to: Address, protocol: Protocol): Address;
-  /** True if a new connection gets no answer, as from a host behind NAT. Called once for each, with the result of `leadsTo`. */
+  /**
+   * True if a new connection gets no answer, as from a host behind NAT. Called once for each, with the result of
+   * `leadsTo`.
+   */
   dropsDial?(from: Address, to: Address): boolean;
 }
 
@@ -41,6 +46,10 @@ export interface SharedLink {
   readonly delayUs: number;
   /** The bytes that one connection may have in flight. */
   readonly windowBytes: number;
-  /** Queues bytes. @returns the microseconds until the last of them is transmitted */
+  /**
+   * Queues bytes.
+   *
+   * @returns the microseconds until the last of them is transmitted
+   */
   enqueue(bytes: number): number;
 }

@@ -28,11 +28,11 @@ interface Pair {
  * The simulator's network, in memory.
  *
  * Transports of one instance reach each other, and instances are independent. Each arrival is an event of the node that
- * receives it (`env.after`). So a run is as deterministic as the environments and the `NetworkConditions`. All iteration is in
- * order of creation.
+ * receives it (`env.after`). So a run is as deterministic as the environments and the `NetworkConditions`. All
+ * iteration is in order of creation.
  *
- * Its methods inject resets, half-open connections, crashes, power loss and address changes. `NetworkConditions` adds delays, partitions, NAT, DNS
- * and load balancers.
+ * Its methods inject resets, half-open connections, crashes, power loss and address changes. `NetworkConditions` adds
+ * delays, partitions, NAT, DNS and load balancers.
  */
 export class MemoryNetwork implements MemoryEndOwner {
   readonly #conditions: NetworkConditions;
@@ -66,7 +66,11 @@ export class MemoryNetwork implements MemoryEndOwner {
     for (const { pipes } of this.#pairs) for (const pipe of pipes) pipe.wake();
   }
 
-  /** Breaks all connections between two addresses, and notifies both ends. @returns the number of connections */
+  /**
+   * Breaks all connections between two addresses, and notifies both ends.
+   *
+   * @returns the number of connections
+   */
   reset(a: Address, b: Address): number {
     const pairs = this.#connectionsBetween(a, b);
     for (const { ends } of pairs) for (const end of ends) end.breakDown(new Error("the connection was reset"));
@@ -128,7 +132,10 @@ export class MemoryNetwork implements MemoryEndOwner {
 
   // ── For its transports ──
 
-  /** @internal @throws `address-in-use` */
+  /**
+   * @internal
+   * @throws `address-in-use`
+   */
   listen(transport: MemoryTransport): void {
     const { address } = transport;
     if (this.#listeners.has(address)) {
@@ -173,7 +180,10 @@ export class MemoryNetwork implements MemoryEndOwner {
     return ends[0];
   }
 
-  /** @internal Opens a connection that both transports dial at the same time, which passes their NATs. @returns the first one's end */
+  /**
+   * @internal Opens a connection that both transports dial at the same time, which passes their NATs.
+   * @returns the first one's end
+   */
   punch(one: MemoryTransport, other: MemoryTransport): MemoryConnection {
     const [near, far] = this.#openPair(one, other.address, other.address).ends;
     far.adopt(other, other.env);

@@ -15,7 +15,9 @@ export interface Puncher {
 export class Introduction {
   #first: Puncher | undefined;
 
-  /** @param connect - opens a connection between two transports, whatever their NATs, and returns the first one's end */
+  /**
+   * @param connect - opens a connection between two transports, whatever their NATs, and returns the first one's end
+   */
   accept(second: Puncher, connect: (one: MemoryTransport, other: MemoryTransport) => MemoryConnection): void {
     const first = this.#first;
     assert(first?.leg !== second.leg, "an end must be introduced only once");

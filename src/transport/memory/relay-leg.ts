@@ -3,7 +3,9 @@ import type { Leg } from "../relay-splices.ts";
 import type { MemoryConnection } from "./connection.ts";
 import type { PipeSignal } from "./pipe.ts";
 
-/** The relay's end of a connection that has sent a token. Everything that it forwards is an event of the relay's node. */
+/**
+ * The relay's end of a connection that has sent a token. Everything that it forwards is an event of the relay's node.
+ */
 export class MemoryLeg implements Leg {
   readonly end: MemoryConnection;
   bytesRead = 0;

@@ -239,7 +239,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   }
 
   /**
-   * Gets this node's end of a circuit: a new connection to the relay, or the other side's leg if this node is the relay.
+   * Gets this node's end of a circuit: a new connection to the relay, or the other side's leg if this node is the
+   * relay.
    * @returns a function that abandons the circuit
    */
   #enterCircuit({ id, circuit }: Via, onEnd: (end: MemoryConnection) => void, onMissed: () => void): () => void {
@@ -261,7 +262,10 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     return () => end.destroy();
   }
 
-  /** @param leg - the connection to the relay @returns a function that abandons the attempt */
+  /**
+   * @param leg - the connection to the relay
+   * @returns a function that abandons the attempt
+   */
   #punch(leg: MemoryConnection, onEnd: (end: MemoryConnection) => void): () => void {
     let current = leg;
     const onPunched = (end: MemoryConnection): void => {

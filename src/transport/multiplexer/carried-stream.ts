@@ -22,7 +22,10 @@ export interface CarriedStreamHost {
   readonly leftBytes: number;
   /** Derives the secret of a stream. */
   secretOf(id: number): Uint8Array;
-  /** Called when the stream has something to send and credit in its window. The carrier calls `sendPiece` when the stream's turn comes. */
+  /**
+   * Called when the stream has something to send and credit in its window. The carrier calls `sendPiece` when the
+   * stream's turn comes.
+   */
   onReady(stream: CarriedStream): void;
   sendBytes(id: number, bytes: Uint8Array): void;
   sendRoom(id: number, bytes: number): void;
@@ -139,7 +142,9 @@ export class CarriedStream implements Connection {
     this.#endIfSent();
   }
 
-  /** @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it. */
+  /**
+   * @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it.
+   */
   sendPiece(): boolean {
     const [first] = this.#waiting;
     const length = this.#nextPieceBytes;
@@ -206,7 +211,10 @@ export class CarriedStream implements Connection {
     this.#markClosed(undefined);
   }
 
-  /** @internal @throws DecodeError */
+  /**
+   * @internal
+   * @throws DecodeError
+   */
   onBytes(bytes: Uint8Array): void {
     if (this.#hasPeerEnded) throw new DecodeError("received data after the end of a multiplexed stream");
     this.#unread += bytes.length;
@@ -217,13 +225,19 @@ export class CarriedStream implements Connection {
     this.#deliverToReader();
   }
 
-  /** @internal @throws DecodeError */
+  /**
+   * @internal
+   * @throws DecodeError
+   */
   onRoom(bytes: number): void {
     this.#window.onRead(bytes);
     if (this.#nextPieceBytes > 0) this.#carrier.onReady(this);
   }
 
-  /** @internal @throws DecodeError */
+  /**
+   * @internal
+   * @throws DecodeError
+   */
   onEnd(): void {
     if (this.#hasPeerEnded) throw new DecodeError("a multiplexed stream was ended twice");
     this.#hasPeerEnded = true;

@@ -28,8 +28,8 @@ export interface CarrierOptions {
 }
 
 /**
- * A multiplexed connection: a link that carries many streams between two peers, one per inner link. Both sides may open streams. The
- * initiator's stream ids are odd, the acceptor's are even, and both count up.
+ * A multiplexed connection: a link that carries many streams between two peers, one per inner link. Both sides may open
+ * streams. The initiator's stream ids are odd, the acceptor's are even, and both count up.
  *
  * Streams take turns, with one piece each, and each has its own window at the receiver. So a stream that sends
  * megabytes hardly delays the others, and a stream whose reader pauses delays none.
@@ -47,7 +47,10 @@ export class Carrier implements CarriedStreamHost {
   #remoteStreams = 0;
   #isFull = false;
   #isRetired = false;
-  /** The link's `receivedBytes` when a stream last got no answer. While that number stays the same, the peer may be dead. */
+  /**
+   * The link's `receivedBytes` when a stream last got no answer. While that number stays the same, the peer may be
+   * dead.
+   */
   #doubtedAtBytes = -1;
   #idle: Timer | undefined;
 
@@ -80,7 +83,10 @@ export class Carrier implements CarriedStreamHost {
     return this.link.isOpen && !isDoubted && this.#streams.size - this.#remoteStreams < LIMITS.carriedStreamsMax;
   }
 
-  /** Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while `hasFreeSlot` is true. */
+  /**
+   * Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while
+   * `hasFreeSlot` is true.
+   */
   open(protocol: Protocol): Connection {
     const id = this.#nextId;
     this.#nextId += 2;
@@ -89,8 +95,8 @@ export class Carrier implements CarriedStreamHost {
   }
 
   /**
-   * Called when the peer did not answer on a new stream. `hasFreeSlot` is false until something arrives from the peer, so
-   * that the next dial opens a new carrier.
+   * Called when the peer did not answer on a new stream. `hasFreeSlot` is false until something arrives from the peer,
+   * so that the next dial opens a new carrier.
    */
   suspect(): void {
     this.#doubtedAtBytes = this.link.receivedBytes;

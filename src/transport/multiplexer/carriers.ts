@@ -7,7 +7,8 @@ import type { CarrierKind } from "./carrier-kinds.ts";
 /**
  * The carriers (multiplexed connections) of one kind, by peer.
  *
- * The windows of a carrier for services start wide, so that a large reply needs no credit from a caller that is blocked.
+ * The windows of a carrier for services start wide, so that a large reply needs no credit from a caller that is
+ * blocked.
  */
 export class Carriers {
   readonly kind: CarrierKind;
@@ -45,8 +46,9 @@ export class Carriers {
   }
 
   /**
-   * True if this peer may not open another carrier. Two exist if both peers dial concurrently. Others may be broken without
-   * this node knowing it yet. An unresponsive one does not count, because it only waits for its peer's probe to fail.
+   * True if this peer may not open another carrier. Two exist if both peers dial concurrently. Others may be broken
+   * without this node knowing it yet. An unresponsive one does not count, because it only waits for its peer's probe to
+   * fail.
    */
   isCrowded(peer: PeerId): boolean {
     return (
@@ -59,7 +61,10 @@ export class Carriers {
     for (const carrier of this.#carriers.get(peer) ?? []) if (carrier.relay !== undefined) carrier.retire();
   }
 
-  /** Called when a relay does not respond, so that the next stream gets a carrier through a different one. Open streams stay. */
+  /**
+   * Called when a relay does not respond, so that the next stream gets a carrier through a different one. Open streams
+   * stay.
+   */
   suspectRelay(relay: PeerId): void {
     for (const carriers of this.#carriers.values())
       for (const carrier of carriers) if (carrier.relay === relay) carrier.suspect();

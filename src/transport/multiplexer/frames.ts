@@ -50,7 +50,11 @@ export function beginBytes(id: number, length: number): Uint8Array {
   return head;
 }
 
-/** Returns undefined for a kind that a later version may have added. @throws DecodeError */
+/**
+ * Returns undefined for a kind that a later version may have added.
+ *
+ * @throws DecodeError
+ */
 export function decodeCarrierFrame(kind: number, payload: Uint8Array): CarrierFrame | undefined {
   const reader = new ByteReader(payload);
   switch (kind) {

@@ -7,7 +7,10 @@ import { type CarrierKind, GROUP_CARRIER } from "./carrier-kinds.ts";
  * another stream's heartbeat.
  */
 const IN_FLIGHT_US = 500_000;
-/** Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure the next one. */
+/**
+ * Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure the
+ * next one.
+ */
 const BURST_US = 1_000;
 /** A measured rate expires after this time, because the connection may have slowed down. */
 const PACE_VALID_US = 1_000_000;
@@ -59,7 +62,11 @@ export class SendWindow {
     this.#sent += bytes;
   }
 
-  /** Called when the receiver acknowledges `bytes` more bytes. @throws DecodeError if they were never sent */
+  /**
+   * Called when the receiver acknowledges `bytes` more bytes.
+   *
+   * @throws DecodeError if they were never sent
+   */
   onRead(bytes: number): void {
     this.#read += bytes;
     this.#reportedUs = this.#clock.monotonicUs();

@@ -9,8 +9,8 @@ import { MovableConnection } from "./movable-connection.ts";
 import { PathWatch } from "./path-watch.ts";
 
 /**
- * Connects to relayed peers directly, if a relay of both offers that. Groups, services and streams each have a lane with
- * its own connection, so that bulk data delays neither heartbeats nor calls.
+ * Connects to relayed peers directly, if a relay of both offers that. Groups, services and streams each have a lane
+ * with its own connection, so that bulk data delays neither heartbeats nor calls.
  */
 export class HolePuncher implements PunchEvents {
   readonly lanes: readonly Lane[];

@@ -16,7 +16,9 @@ const MOVE_PROTOCOL: Protocol = "mosaik/move/1";
 /** Links that close sooner are not worth an attempt. It is also the shortest time between two attempts of a peer. */
 const FIRST_AFTER_MS = 1_000;
 const RETRY_MS = { firstMs: 6_000, maxMs: 3_600_000 };
-/** A carrier that breaks sooner counts as a failure, because each break interrupts links that the relay would have kept. */
+/**
+ * A carrier that breaks sooner counts as a failure, because each break interrupts links that the relay would have kept.
+ */
 const STEADY_MS = 600_000;
 
 /** `denied`: the relay did not introduce the two nodes, for example because the peer runs an earlier release. */
@@ -113,7 +115,11 @@ export class Lane {
     this.#moveOrPlan(id);
   }
 
-  /** Each lane that has links with a peer allows it one attempt a second. @returns false if this one has no more */
+  /**
+   * Each lane that has links with a peer allows it one attempt a second.
+   *
+   * @returns false if this one has no more
+   */
   admitAttempt(id: PeerId): boolean {
     const [peer, nowMs] = [this.#peers.get(id), this.#options.env.clock.monotonicMs()];
     if (peer === undefined || nowMs - peer.acceptedMs < FIRST_AFTER_MS) return false;

@@ -6,16 +6,19 @@ import type { Address, Connection, Protocol } from "../types.ts";
 const ID_LABEL = "mosaik move";
 const ID_BYTES = 16;
 const HEADER_BYTES = ID_BYTES + 8;
-/** A paused link still gets so many last bytes of its circuit, which would be lost with the relay. Its channel keeps them. */
+/**
+ * A paused link still gets so many last bytes of its circuit, which would be lost with the relay. Its channel keeps
+ * them.
+ */
 const DRAINED_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * A relayed connection that can continue on a stream of a punched carrier, without its link noticing.
  *
- * Each side starts the stream with a header, and from then on writes only to the stream. The header has the connection's
- * id, and the number of bytes that this side wrote to the circuit, as a big-endian 64-bit integer. The other side reads
- * exactly that many from the circuit, and then the stream. So a relay that cuts the circuit short breaks the
- * connection, and cannot remove bytes from its middle.
+ * Each side starts the stream with a header, and from then on writes only to the stream. The header has the
+ * connection's id, and the number of bytes that this side wrote to the circuit, as a big-endian 64-bit integer. The
+ * other side reads exactly that many from the circuit, and then the stream. So a relay that cuts the circuit short
+ * breaks the connection, and cannot remove bytes from its middle.
  */
 export class MovableConnection implements Connection {
   readonly remoteId: PeerId;
@@ -51,7 +54,11 @@ export class MovableConnection implements Connection {
     return connection.relay === undefined ? connection : new MovableConnection(connection);
   }
 
-  /** Answers a move that the peer has started. @param candidates - returns the connections with that peer */
+  /**
+   * Answers a move that the peer has started.
+   *
+   * @param candidates - returns the connections with that peer
+   */
   static accept(stream: Connection, candidates: () => Iterable<MovableConnection>): void {
     MovableConnection.#read(stream, undefined, (id) =>
       [...candidates()].find((one) => one.#id.equals(id) && one.#stream === undefined && !one.#isClosed),
@@ -129,7 +136,8 @@ export class MovableConnection implements Connection {
   #close(cause: Error | undefined): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    // After a graceful close, the circuit may still hold bytes that the peer has to read. Both ends have ended it, so it closes then.
+    // After a graceful close, the circuit may still hold bytes that the peer has to read. Both ends have ended it, so
+    // it closes then.
     if (cause !== undefined || this.#reading === this.#circuit) this.destroy();
     this.#handlers?.onClose(cause);
   }
@@ -166,7 +174,10 @@ export class MovableConnection implements Connection {
     return this.#reading.remoteAddress;
   }
 
-  /** Writers reuse the buffers of the bytes that have left, oldest first. So none of the stream's count as sent while the circuit holds any. */
+  /**
+   * Writers reuse the buffers of the bytes that have left, oldest first. So none of the stream's count as sent while
+   * the circuit holds any.
+   */
   get bufferedBytes(): number {
     const held = this.#circuit.bufferedBytes;
     return held > 0 ? held + this.#streamBytes : Math.min(this.#streamBytes, this.#stream?.bufferedBytes ?? 0);

@@ -4,7 +4,10 @@ import type { ConnectedRelay } from "../endpoint-types.ts";
 import type { Carrier } from "../multiplexer/carrier.ts";
 
 const CHECK_MS = 500;
-/** The checks without an answer after which the peer is pinged, the relays are probed, and the path counts as unresponsive. */
+/**
+ * The checks without an answer after which the peer is pinged, the relays are probed, and the path counts as
+ * unresponsive.
+ */
 const CHECKS = { ping: 1, probeRelays: 2, unresponsive: 3 } as const;
 /** No carrier accepts a stream of this protocol, so the peer aborts it immediately. */
 const PING_PROTOCOL = "mosaik/ping/1";

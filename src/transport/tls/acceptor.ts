@@ -59,7 +59,10 @@ export class Acceptor {
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (tcp) => this.#onTcpConnection(tcp));
   }
 
-  /** @returns the bound port. @throws `address-in-use`, `bad-option` */
+  /**
+   * @returns the bound port.
+   * @throws `address-in-use`, `bad-option`
+   */
   listen({ host, port }: HostAndPort): Promise<number> {
     const server = this.#server;
     return new Promise((resolve, reject) => {
@@ -82,7 +85,11 @@ export class Acceptor {
     });
   }
 
-  /** Implements `Transport.acceptCircuit`. @param enter - returns this node's socket of the circuit */
+  /**
+   * Implements `Transport.acceptCircuit`.
+   *
+   * @param enter - returns this node's socket of the circuit
+   */
   async acceptCircuit(id: PeerId, route: CircuitRoute, enter: () => Promise<Socket>): Promise<void> {
     const { counters } = this.#options;
     const host = route.remoteAddress;

@@ -36,7 +36,8 @@ export interface TlsCredentials {
 export function makeSecureContext(credentials: TlsCredentials): SecureContext {
   return createSecureContext({
     ...credentials,
-    // A peer is known by its key, so no CA is trusted. Without this list Node parses all its root certificates, which takes 100 ms.
+    // A peer is known by its key, so no CA is trusted. Without this list Node parses all its root certificates, which
+    // takes 100 ms.
     ca: [],
     minVersion: "TLSv1.3",
     maxVersion: "TLSv1.3",
@@ -64,7 +65,10 @@ function pemOf(label: string, der: Buffer): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 
-/** Returns the peer id of a certificate, or undefined if its key is not Ed25519. TLS has proved that the peer holds the private key. */
+/**
+ * Returns the peer id of a certificate, or undefined if its key is not Ed25519. TLS has proved that the peer holds the
+ * private key.
+ */
 export function peerIdOf(certificate: X509Certificate): PeerId | undefined {
   const key = publicKeyOf(certificate);
   if (key?.asymmetricKeyType !== "ed25519") return undefined;

@@ -42,7 +42,11 @@ const HOSTS_MAX = 8;
 /** The alert of a peer that does not support the protocol (RFC 7301, section 3.2). */
 const NO_ALPN_ALERT = "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
 
-/** Dials one address. @throws DialError; the reason of the signal */
+/**
+ * Dials one address.
+ *
+ * @throws DialError; the reason of the signal
+ */
 export function dialAddress(options: DialerOptions, target: DialTarget): Promise<TlsConnection> {
   return tryHosts(options, target.address, target.signal, (share, to) => dialHost(share, target, to));
 }
@@ -83,8 +87,8 @@ async function tryHosts<T>(
 }
 
 /**
- * Resolves a host name. Addresses of the same family as `bindHost` come first, because only those connections can use our
- * address.
+ * Resolves a host name. Addresses of the same family as `bindHost` come first, because only those connections can use
+ * our address.
  *
  * @throws DialError; the reason of the signal
  */
@@ -112,7 +116,11 @@ async function dialHost(options: DialerOptions, target: DialTarget, to: HostAndP
   return checked(options, target, socket, reads, { remoteAddress, relay: undefined });
 }
 
-/** Runs TLS as the client on this node's socket of a circuit. @throws DialError; the reason of the signal */
+/**
+ * Runs TLS as the client on this node's socket of a circuit.
+ *
+ * @throws DialError; the reason of the signal
+ */
 export async function dialThrough(
   options: DialerOptions,
   target: DialTarget,
@@ -129,7 +137,11 @@ export async function dialThrough(
   }
 }
 
-/** Connects to a relay and sends the token. @throws DialError; the reason of the signal */
+/**
+ * Connects to a relay and sends the token.
+ *
+ * @throws DialError; the reason of the signal
+ */
 export function sendToken(
   options: DialerOptions,
   { address, token }: { readonly address: Address; readonly token: Uint8Array },
@@ -170,7 +182,11 @@ export function probeHost({ bindHost, sockets }: DialerOptions, to: HostAndPort)
   return probe;
 }
 
-/** Returns the connection if the peer is the expected one, and otherwise destroys the socket. @throws DialError */
+/**
+ * Returns the connection if the peer is the expected one, and otherwise destroys the socket.
+ *
+ * @throws DialError
+ */
 function checked(
   { selfId }: DialerOptions,
   target: DialTarget,

@@ -22,7 +22,10 @@ const env = realEnv();
 const cleanups: (() => unknown)[] = [];
 after(() => Promise.all(cleanups.map((cleanup) => cleanup())));
 
-/** The only loopback address of macOS is 127.0.0.1, so there the listener is shown the address that a client would have used. */
+/**
+ * The only loopback address of macOS is 127.0.0.1, so there the listener is shown the address that a client would have
+ * used.
+ */
 const HAS_ONE_ADDRESS = process.platform === "darwin";
 const bindable = (host: string): string => (HAS_ONE_ADDRESS ? "127.0.0.1" : host);
 const sources = new Map<Socket, string>();

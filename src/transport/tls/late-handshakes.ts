@@ -7,7 +7,10 @@ export type DialedSocket = readonly [TLSSocket, SocketReader];
 
 /** How long a handshake may continue after its dial has timed out. */
 const LATE_MS_MAX = 30_000;
-/** How long a finished handshake waits for a dial. The peer closes the connection if no hello follows within `handshakeTimeoutMs`. */
+/**
+ * How long a finished handshake waits for a dial. The peer closes the connection if no hello follows within
+ * `handshakeTimeoutMs`.
+ */
 const UNUSED_MS_MAX = LIMITS.handshakeTimeoutMs / 2;
 
 interface LateHandshake {
@@ -20,9 +23,10 @@ interface LateHandshake {
 /**
  * Keeps the place of a dial in the listen backlog of a busy peer.
  *
- * Node accepts one connection per event-loop tick, so a process that runs tasks of 500 ms accepts two per second. If every dial that times out went to
- * the back of that queue, a dozen dialers would keep it full of closed sockets forever. So the first socket that times out stays open, and a later dial
- * takes it if it finishes first. That dial still opens a new socket, because a load balancer may lead it to a peer that is not stuck.
+ * Node accepts one connection per event-loop tick, so a process that runs tasks of 500 ms accepts two per second. If
+ * every dial that times out went to the back of that queue, a dozen dialers would keep it full of closed sockets
+ * forever. So the first socket that times out stays open, and a later dial takes it if it finishes first. That dial
+ * still opens a new socket, because a load balancer may lead it to a peer that is not stuck.
  */
 export class LateHandshakes {
   readonly #env: Env;
@@ -62,7 +66,11 @@ export class LateHandshakes {
     return this.#handshakes.get(key)?.take?.();
   }
 
-  /** Passes the kept socket to `taker` when its handshake finishes. @returns a function that ends the wait */
+  /**
+   * Passes the kept socket to `taker` when its handshake finishes.
+   *
+   * @returns a function that ends the wait
+   */
   waitFor(key: string, taker: (opened: DialedSocket) => void): () => void {
     const takers = this.#handshakes.get(key)?.takers.add(taker);
     return () => takers?.delete(taker);

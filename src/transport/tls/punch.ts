@@ -13,7 +13,10 @@ import type { TcpLeg } from "./relay-leg.ts";
 const INTRODUCTION_BYTES = 64;
 /** Leaves time for two lost SYNs, and for TLS within the handshake timeout. */
 const TIMEOUT_MS = 3_500;
-/** A router that resets an early SYN ends the connect, so it is repeated. Each keeps our own router open for a round trip. */
+/**
+ * A router that resets an early SYN ends the connect, so it is repeated. Each keeps our own router open for a round
+ * trip.
+ */
 const CONNECTS_MAX = 8;
 const PORT_MIN = 1_024;
 /** Unspecified, link-local, multicast and IPv4-mapped addresses, from which no leg comes. */

@@ -2,7 +2,10 @@ import type { Socket } from "node:net";
 import { type Leg, TOKEN_BYTES } from "../relay-splices.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 
-/** A TCP socket at the relay that has sent a token. What follows the token stays in the socket until it is joined or taken. */
+/**
+ * A TCP socket at the relay that has sent a token. What follows the token stays in the socket until it is joined or
+ * taken.
+ */
 export class TcpLeg implements Leg {
   readonly tcp: Socket;
   readonly destroy: () => void;

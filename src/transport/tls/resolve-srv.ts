@@ -4,7 +4,8 @@ import { formatAddress, parseAddress } from "../address.ts";
 import { type Address, DialError } from "../types.ts";
 
 /**
- * Returns the addresses behind an SRV record (RFC 2782), the lowest priority first. Weights are ignored, because a node tries all of them.
+ * Returns the addresses behind an SRV record (RFC 2782), the lowest priority first. Weights are ignored, because a node
+ * tries all of them.
  *
  * @param resolve - resolves one target, given as `host:port`
  * @throws DialError if no target has an address; the reason of `signal`

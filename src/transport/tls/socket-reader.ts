@@ -39,7 +39,9 @@ export class EventReader implements SocketReader {
 /** Longest plaintext of a TLS record (RFC 8446, section 5.1). Node decrypts one record at a time. */
 const RECORD_BYTES = 16 * 1024;
 
-/** Buffer for decrypted records. All sockets can share it because Node fills it and calls the listener synchronously. */
+/**
+ * Buffer for decrypted records. All sockets can share it because Node fills it and calls the listener synchronously.
+ */
 const RECORD = Buffer.allocUnsafeSlow(RECORD_BYTES);
 
 /**

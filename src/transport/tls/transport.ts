@@ -33,9 +33,13 @@ import { resolveService } from "./resolve-srv.ts";
 export interface TlsTransportOptions {
   readonly env: Env;
   readonly identity: Identity;
-  /** The address to listen on, as `host:port`. Port 0 means any free port. Undefined means any free port on loopback. */
+  /**
+   * The address to listen on, as `host:port`. Port 0 means any free port. Undefined means any free port on loopback.
+   */
   readonly listen: Address | undefined;
-  /** A second address that the workers of a host share. The transport listens there too whenever no other process does. */
+  /**
+   * A second address that the workers of a host share. The transport listens there too whenever no other process does.
+   */
   readonly shared?: Address | undefined;
   /** Called each time the transport fails to listen on `shared`. */
   readonly onSharedError?: ((error: MosaikError) => void) | undefined;
@@ -246,7 +250,10 @@ class TlsTransport implements Transport {
     }
   }
 
-  /** Returns this node's socket of a circuit: a new one to the relay or the peer, or the other side's if this node is the relay. */
+  /**
+   * Returns this node's socket of a circuit: a new one to the relay or the peer, or the other side's if this node is
+   * the relay.
+   */
   #enterCircuit({ address, token, isPunch }: Circuit, signal: AbortSignal): Promise<Socket> {
     const enter = isPunch === true ? punchThrough : sendToken;
     if (address !== undefined) return enter(this.#dialerOptions(), { address, token }, signal);
@@ -334,7 +341,10 @@ function isWildcard(host: string): boolean {
   return host === "0.0.0.0" || host === "::";
 }
 
-/** Returns the addresses of all interfaces that are up, or undefined if the process has no free file descriptor or may not use AF_NETLINK. */
+/**
+ * Returns the addresses of all interfaces that are up, or undefined if the process has no free file descriptor or may
+ * not use AF_NETLINK.
+ */
 function interfaceAddresses(): readonly NetworkInterfaceInfo[] | undefined {
   try {
     return Object.values(networkInterfaces()).flatMap((each) => each ?? []);

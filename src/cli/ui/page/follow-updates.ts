@@ -9,7 +9,9 @@ export interface PageState {
   readonly problem?: string | undefined;
 }
 
-/** After this long without a status, the last one is stale. After this long without any line, the connection is dead. */
+/**
+ * After this long without a status, the last one is stale. After this long without any line, the connection is dead.
+ */
 const SILENCE_MS = 15_000;
 const RETRY_MS = 1_000;
 const TOKEN = "mosaik-token";
@@ -25,7 +27,8 @@ export function takeToken(): void {
 }
 
 /**
- * Calls `emit` with each status, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
+ * Calls `emit` with each status, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load
+ * on the nodes.
  *
  * @returns a function that ends it
  */
@@ -58,7 +61,9 @@ async function followUntil(ended: AbortSignal, emit: (news: PageState) => void):
   while (!ended.aborted) {
     const silence = new AbortController();
     let timer = setTimeout(() => silence.abort(), SILENCE_MS);
-    /** When the last status arrived. Undefined if no node had answered for it, because such a status does not go stale. */
+    /**
+     * When the last status arrived. Undefined if no node had answered for it, because such a status does not go stale.
+     */
     let clusterStatusMs: number | undefined;
     try {
       const headers = { authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` };
@@ -93,7 +98,10 @@ async function followUntil(ended: AbortSignal, emit: (news: PageState) => void):
   }
 }
 
-/** Names and sentences come from nodes. Control characters, and those that turn the direction of a text, are shown as `\u202e`. */
+/**
+ * Names and sentences come from nodes. Control characters, and those that turn the direction of a text, are shown as
+ * `\u202e`.
+ */
 function plain(_key: string, value: unknown): unknown {
   return typeof value === "string" ? oneLine(value) : value;
 }

@@ -33,7 +33,10 @@ export function pathsOf(values: readonly (number | null)[], { from, to }: Span):
 /** A value more than this many steps old does not count as the latest. */
 const LATEST = 3;
 
-/** The latest value and the highest one. `last` is undefined if the last steps are unknown. Undefined if nothing is known. */
+/**
+ * The latest value and the highest one. `last` is undefined if the last steps are unknown. Undefined if nothing is
+ * known.
+ */
 export function extremesOf(values: readonly (number | null)[]): { last: number | undefined; most: number } | undefined {
   const known = values.filter((value) => value !== null);
   if (known.length === 0) return undefined;

@@ -53,7 +53,9 @@ interface CommandsProps {
   readonly isLost: boolean;
 }
 
-/** Builds commands only from group names and our own options, because a command in a node's message cannot be trusted. */
+/**
+ * Builds commands only from group names and our own options, because a command in a node's message cannot be trusted.
+ */
 function Commands({ names, statusOptions, isLost }: CommandsProps) {
   const words = names.flatMap((name) => shellWord(name) ?? []);
   return (

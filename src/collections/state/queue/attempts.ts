@@ -17,7 +17,10 @@ import {
 
 // How jobs are taken, and what becomes of them when an attempt ends.
 
-/** The wait before the next attempt, unless the worker has its own. Members must agree on it, so it changes only with the state machine's version. */
+/**
+ * The wait before the next attempt, unless the worker has its own. Members must agree on it, so it changes only with
+ * the state machine's version.
+ */
 export const JOB_BACKOFF = { firstMs: 1_000, maxMs: 3_600_000 } as const;
 /** The result was awaited, but did not fit into the group. */
 const NO_ROOM: StoredFailure = { reason: "group-full", detail: "" };
@@ -48,7 +51,11 @@ export function startsAllowed(queue: QueueCollection, { limit }: Registration, t
   return Math.max(0, Math.min(free, startsLeft(queue.starts, limit.rate, timeMs)));
 }
 
-/** Starts up to `wanted` jobs. @returns how many */
+/**
+ * Starts up to `wanted` jobs.
+ *
+ * @returns how many
+ */
 export function takeJobs(edit: QueueEdit, registration: Registration, wanted: number): number {
   const { store, queue } = edit;
   const max = Math.min(wanted, startsAllowed(queue, registration, store.timeMs));
@@ -72,7 +79,10 @@ function isBehindPlainJob(queue: QueueCollection, { key, priority }: LaneRecord)
   return first?.priority === priority && first.order < (queue.headOf(key) as JobRecord).dueOrder;
 }
 
-/** A lane does not know its limits, so it may be ready although this worker's limits are reached. It is then only set aside. */
+/**
+ * A lane does not know its limits, so it may be ready although this worker's limits are reached. It is then only set
+ * aside.
+ */
 function startInLane(
   edit: QueueEdit,
   lane: LaneRecord,
@@ -139,7 +149,10 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
   else putBack(edit, job, outcome.delayMs, failure);
 }
 
-/** An awaited result cannot be dropped early, so it needs room. A job that only `run` awaits makes some, because it leaves the backlog. */
+/**
+ * An awaited result cannot be dropped early, so it needs room. A job that only `run` awaits makes some, because it
+ * leaves the backlog.
+ */
 function mayKeepResult(
   { store, queue }: QueueEdit,
   job: JobRecord,
@@ -152,7 +165,8 @@ function mayKeepResult(
 }
 
 /**
- * @param delayMs - undefined if the job was handed back. Otherwise it goes behind the others, or a few could starve the rest
+ * @param delayMs - undefined if the job was handed back. Otherwise it goes behind the others, or a few could starve the
+ * rest
  * @param failure - undefined if the attempt does not count
  */
 function putBack(

@@ -15,13 +15,15 @@ type LaneChange = Partial<Pick<LaneRecord, "isParked" | "isFull" | "restsUntilMs
 const NEW_LANE = { open: 0, running: 0, order: 0, isParked: false, isFull: false, restsUntilMs: 0, starts: NO_STARTS };
 
 /**
- * The changes of one operation to one queue. Every record is written through it, so that the memory count, the lanes and the watchers stay up to date.
- * A *lane* is the scheduling state of the jobs that share a `key`.
+ * The changes of one operation to one queue. Every record is written through it, so that the memory count, the lanes
+ * and the watchers stay up to date. A *lane* is the scheduling state of the jobs that share a `key`.
  */
 export class QueueEdit {
   readonly store: Store;
   readonly queue: QueueCollection;
-  /** The edits of all queues that this operation has opened, this one included. Undefined while there is only this one. */
+  /**
+   * The edits of all queues that this operation has opened, this one included. Undefined while there is only this one.
+   */
   #others: Map<string, QueueEdit> | undefined;
 
   /** Runs `work` on a queue, which is created if necessary, and dropped if it is empty afterwards. */
@@ -76,8 +78,8 @@ export class QueueEdit {
   }
 
   /**
-   * Applies a change to a lane, and recomputes its `order`: its turn among the lanes whose first job can start, or 0 if that job cannot. Removes a lane
-   * that has no jobs left, once its rate limit no longer counts earlier starts.
+   * Applies a change to a lane, and recomputes its `order`: its turn among the lanes whose first job can start, or 0 if
+   * that job cannot. Removes a lane that has no jobs left, once its rate limit no longer counts earlier starts.
    */
   updateLane(key: string, change: LaneChange): void {
     const before = this.queue.lane(key);

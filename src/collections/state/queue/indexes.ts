@@ -9,7 +9,10 @@ import type {
   WorkerRecord,
 } from "./records.ts";
 
-/** When something about a lane changes by itself, by the group's time: its rate allows a start again, or it can be forgotten. 0: never. */
+/**
+ * When something about a lane changes by itself, by the group's time: its rate allows a start again, or it can be
+ * forgotten. 0: never.
+ */
 export function laneDueMs({ restsUntilMs, open, running, starts }: LaneRecord): number {
   return restsUntilMs > 0 ? restsUntilMs : open + running === 0 ? starts.endsMs : 0;
 }
@@ -44,7 +47,10 @@ export function byChild(a: EdgeName, b: EdgeName): boolean {
 type MarkName = Pick<MarkRecord, "isList" | "name">;
 export const byName = (a: MarkName, b: MarkName): boolean => (a.isList === b.isList ? a.name < b.name : b.isList);
 
-/** Everything that a queue looks up, in an order that never needs a scan. They follow from the records, so snapshots do not hold them. */
+/**
+ * Everything that a queue looks up, in an order that never needs a scan. They follow from the records, so snapshots do
+ * not hold them.
+ */
 export interface QueueIndexes {
   // Each job is in the one for its state.
   readonly waiting: SortedIndex<JobRecord>;

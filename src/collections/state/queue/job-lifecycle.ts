@@ -25,7 +25,10 @@ export function addJob(edit: QueueEdit, spec: JobSpec, replaces: boolean): boole
   return false;
 }
 
-/** Gives a job that has not ended a new value and time, and starts it from its first attempt. It still waits for its `after`. */
+/**
+ * Gives a job that has not ended a new value and time, and starts it from its first attempt. It still waits for its
+ * `after`.
+ */
 export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): void {
   const job = newJob(edit, spec);
   job.after = known.after;
@@ -53,13 +56,20 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   edit.putJob(known, job);
 }
 
-/** Puts a job behind those that are due. @param holdsPlace - it stays ahead of the later jobs with its key */
+/**
+ * Puts a job behind those that are due.
+ *
+ * @param holdsPlace - it stays ahead of the later jobs with its key
+ */
 export function requeue(edit: QueueEdit, job: JobDraft, holdsPlace: boolean): void {
   if (!holdsPlace) job.order = edit.nextOrder();
   else if (edit.store.version >= 3) job.retryOrder = edit.nextOrder();
 }
 
-/** `retry` ends a delay early. A time that has passed, or that a handler has seen, stays, because it may be part of an idempotency key. */
+/**
+ * `retry` ends a delay early. A time that has passed, or that a handler has seen, stays, because it may be part of an
+ * idempotency key.
+ */
 function dueAtOnRetry({ store }: QueueEdit, { attempt, dueAtMs }: JobRecord): number {
   return attempt === undefined ? Math.min(dueAtMs, store.nowMs) : dueAtMs;
 }
@@ -117,7 +127,10 @@ function serialOf({ store }: QueueEdit): number {
   return store.version >= 3 ? store.position : 0;
 }
 
-/** @param ended - the job that had this id before. A job that is added can only wait for earlier ones, so there are no cycles */
+/**
+ * @param ended - the job that had this id before. A job that is added can only wait for earlier ones, so there are no
+ * cycles
+ */
 function enter(edit: QueueEdit, ended: JobRecord | undefined, job: JobDraft): void {
   const child = job.after.length === 0 ? undefined : { queue: edit.queue.name, id: job.id };
   for (const { queue, id } of job.after) {

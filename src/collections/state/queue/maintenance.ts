@@ -10,10 +10,17 @@ import { ceilingBytesMax, FINISHED_SHARE } from "./memory-budget.ts";
 import { NO_STARTS } from "./rate-limit.ts";
 import type { JobRecord, KeepCounts, Retention } from "./records.ts";
 
-/** Done jobs keep this share of the group even above the ceiling, so that their results can still be read in a group that maps have nearly filled. */
+/**
+ * Done jobs keep this share of the group even above the ceiling, so that their results can still be read in a group
+ * that maps have nearly filled.
+ */
 const LATEST_SHARE = 1 / 256;
 
-/** The leader's `expire` for a queue. @param key - one of `ALARM`, or the id of a worker */
+/**
+ * The leader's `expire` for a queue.
+ *
+ * @param key - one of `ALARM`, or the id of a worker
+ */
 export function expireInQueue(store: Store, name: string, key: Key): void {
   QueueEdit.run(store, name, (edit) => {
     if (typeof key === "number") return expireWorker(edit, key);
@@ -54,7 +61,10 @@ export function exceedsCounts({ indexes }: QueueCollection, counts: KeepCounts |
   return counts !== undefined && (indexes.finished.size > counts.done || indexes.failures.size > counts.failed);
 }
 
-/** Drops the oldest ended jobs beyond their counts. After a deploy has lowered those, a worker repeats this until all are gone. */
+/**
+ * Drops the oldest ended jobs beyond their counts. After a deploy has lowered those, a worker repeats this until all
+ * are gone.
+ */
 export function dropBeyondCounts(edit: QueueEdit, counts: KeepCounts | undefined): void {
   if (counts === undefined) return;
   const { queue } = edit;
@@ -62,7 +72,8 @@ export function dropBeyondCounts(edit: QueueEdit, counts: KeepCounts | undefined
   for (let steps = 2 * LIMITS.jobsPerCommandMax; steps > 0 && exceedsCounts(queue, counts); steps--) {
     const isDone = finished.size > counts.done;
     const oldest = isDone ? olderOf(done.first, cancelled.first) : (failed.first as JobRecord);
-    // The other two indexes have only the jobs that may be dropped, but their order depends on the clocks and retention of the workers.
+    // The other two indexes have only the jobs that may be dropped, but their order depends on the clocks and retention
+    // of the workers.
     edit.putJob(queue.edgesOf(oldest.id, 1).length === 0 ? oldest : (isDone ? finished : failures).first, undefined);
   }
 }
@@ -71,7 +82,10 @@ function olderOf(a: JobRecord | undefined, b: JobRecord | undefined): JobRecord 
   return (a === undefined || (b !== undefined && b.order < a.order) ? b : a) as JobRecord;
 }
 
-/** Drops the oldest ended jobs beyond their counts, and the oldest done and cancelled ones beyond their share of the queue's or the group's memory. */
+/**
+ * Drops the oldest ended jobs beyond their counts, and the oldest done and cancelled ones beyond their share of the
+ * queue's or the group's memory.
+ */
 export function dropFinished(
   edit: QueueEdit,
   { bytesMax, keepCounts }: Pick<Retention, "bytesMax" | "keepCounts">,
@@ -92,7 +106,11 @@ export function dropFinished(
   }
 }
 
-/** Called after an operation that has grown a queue. @param bytesMax - the queue's limit, if the operation carries it */
+/**
+ * Called after an operation that has grown a queue.
+ *
+ * @param bytesMax - the queue's limit, if the operation carries it
+ */
 export function dropFinishedAfterGrowth(edit: QueueEdit, bytesMax = 0): void {
   if (edit.store.version >= 3) dropFinished(edit, { bytesMax: bytesMax || edit.queue.workersBytesMax });
 }

@@ -5,13 +5,15 @@ import type { Store } from "../store.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { JobRecord, JobSpec, QueueRecord, StoredFailure } from "./records.ts";
 
-// What the records of a queue count toward `maxBytes`. A job counts the same in every state, so that taking and ending it needs no room.
-// Workers and their slots have limits instead, so that they can start in a full group.
+// What the records of a queue count toward `maxBytes`. A job counts the same in every state, so that taking and ending
+// it needs no room. Workers and their slots have limits instead, so that they can start in a full group.
 //
 // Each kind of growth may use a share of the group's limit:
 // - 11/16: `addMany` and followers. They stop first, also at 7/8 of a queue's limit, so that handlers can still `add`.
-// - 3/4: `add`, `run`, and a `push` that a followed list cannot make room for. Beyond it, a failure keeps only its reason.
-// - 7/8: `save` and `finish`, which may also fill their own queue to twice its limit, and followers with fewer than 256 open jobs.
+// - 3/4: `add`, `run`, and a `push` that a followed list cannot make room for. Beyond it, a failure keeps only its
+//   reason.
+// - 7/8: `save` and `finish`, which may also fill their own queue to twice its limit, and followers with fewer than 256
+//   open jobs.
 // - 15/16: schedules and `retry`. This is the ceiling for all growth, including progress and awaited results.
 
 const JOB_BYTES = 290;
@@ -27,12 +29,18 @@ export function backlogBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * 0.75);
 }
 
-/** What is left of such a limit. Done jobs do not count, because they have their own share, and an idle queue could not get rid of them. */
+/**
+ * What is left of such a limit. Done jobs do not count, because they have their own share, and an idle queue could not
+ * get rid of them.
+ */
 export function backlogBytesLeft({ bytesMax, keptBytes, finishedJobBytes }: Store, limitOf = backlogBytesMax): number {
   return Math.min(limitOf(bytesMax) + finishedJobBytes, bytesMax) - keptBytes;
 }
 
-/** `addMany` and followers stop earlier. Otherwise they would keep the backlog so full that no handler could `add` a job for its next stage. */
+/**
+ * `addMany` and followers stop earlier. Otherwise they would keep the backlog so full that no handler could `add` a job
+ * for its next stage.
+ */
 export function bulkBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * (11 / 16));
 }
@@ -42,7 +50,10 @@ export function bulkQueueBytesMax(queueBytesMax: number): number {
   return Math.floor(queueBytesMax * (7 / 8));
 }
 
-/** What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still keep some room. */
+/**
+ * What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still
+ * keep some room.
+ */
 export function overdraftBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * (7 / 8));
 }
@@ -53,8 +64,9 @@ export function ceilingBytesMax(groupBytesMax: number): number {
 }
 
 /**
- * What a queue may add to the group beyond its usual limit, so that it still runs in a nearly full group. It may grow until it is as large as the free
- * memory. The last thirty-second is open only while all queues together are that small, or each of many would take half of what is left.
+ * What a queue may add to the group beyond its usual limit, so that it still runs in a nearly full group. It may grow
+ * until it is as large as the free memory. The last thirty-second is open only while all queues together are that
+ * small, or each of many would take half of what is left.
  */
 export function smallQueueRoom(store: Store, queue: QueueCollection | undefined): number {
   const freeBytes = store.bytesMax - store.keptBytes;
@@ -76,8 +88,9 @@ export const UNRESERVED_ROOM: RoomShare = (roomBytes, reservedBytes) => roomByte
 export const NEW_SCHEDULE_ROOM: RoomShare = (roomBytes, reservedBytes) => roomBytes - 2 * reservedBytes;
 
 /**
- * A job may save into the reserve unless the progress of others already reaches into it. So the job that has saved last can always go on, and free its
- * memory. Otherwise half-finished jobs could fill all the room, and each would wait for the others.
+ * A job may save into the reserve unless the progress of others already reaches into it. So the job that has saved last
+ * can always go on, and free its memory. Otherwise half-finished jobs could fill all the room, and each would wait for
+ * the others.
  */
 export function progressRoomOf(queue: QueueCollection, { progress }: JobRecord): RoomShare {
   const isAlone = queue.progressBytes === progress.length;
@@ -85,8 +98,8 @@ export function progressRoomOf(queue: QueueCollection, { progress }: JobRecord):
 }
 
 /**
- * The most that a queue's backlog may grow by, in any way. New jobs and the details of failures stop earlier, which leaves this room to the progress and
- * the results of the jobs that drain it. Since version 3.
+ * The most that a queue's backlog may grow by, in any way. New jobs and the details of failures stop earlier, which
+ * leaves this room to the progress and the results of the jobs that drain it. Since version 3.
  *
  * @param bytesMax - the queue's limit, or 0
  */
@@ -103,7 +116,11 @@ export function drainRoom(
   return bytesMax === 0 ? inGroup : Math.min(inGroup, roomOf(2 * bytesMax - (queue?.backlogBytes ?? 0), bytesMax / 4));
 }
 
-/** The failure of a job, with only its reason if the rest does not fit. @param bytesMax - the queue's limit, or 0 */
+/**
+ * The failure of a job, with only its reason if the rest does not fit.
+ *
+ * @param bytesMax - the queue's limit, or 0
+ */
 export function withDetailIfRoom(
   { store, queue }: { readonly store: Store; readonly queue: QueueCollection },
   job: JobRecord,
@@ -184,6 +201,9 @@ function edgeBytes(after: JobSpec["after"]): number {
 export interface FullBacklog {
   readonly name: string;
   readonly bytesMax: number;
-  /** Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken its items yet. */
+  /**
+   * Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken
+   * its items yet.
+   */
   readonly of: "queue" | "group" | "list";
 }

@@ -3,7 +3,10 @@ export type Rate = Readonly<{ count: number; perMs: number }>;
 
 /** Recent starts, by the group's time. */
 export interface RateWindow {
-  /** Pairs of a time and a count, oldest first. Starts that are close together count as if all were at the time of the last one. */
+  /**
+   * Pairs of a time and a count, oldest first. Starts that are close together count as if all were at the time of the
+   * last one.
+   */
   readonly buckets: readonly number[];
   /** From this time on, no start counts any more. 0 if there are none. */
   readonly endsMs: number;
@@ -11,7 +14,10 @@ export interface RateWindow {
 
 export const NO_STARTS: RateWindow = { buckets: [], endsMs: 0 };
 
-/** A window has about this many buckets whatever the rate, so a busy queue stays within one part in this many of its rate. */
+/**
+ * A window has about this many buckets whatever the rate, so a busy queue stays within one part in this many of its
+ * rate.
+ */
 const BUCKETS = 24;
 export const BUCKETS_MAX = BUCKETS + 2;
 

@@ -1,9 +1,13 @@
 import type { PeerId } from "../../../identity/index.ts";
 import type { Rate, RateWindow } from "./rate-limit.ts";
 
-// What a queue stores. Every record is immutable, and a change replaces it. Times are by the wall clock, unless they say otherwise.
+// What a queue stores. Every record is immutable, and a change replaces it. Times are by the wall clock, unless they
+// say otherwise.
 
-/** `delayed` jobs are not due yet, or wait for their next attempt. `blocked` jobs wait for `after`. The last three states mean that the job has ended. */
+/**
+ * `delayed` jobs are not due yet, or wait for their next attempt. `blocked` jobs wait for `after`. The last three
+ * states mean that the job has ended.
+ */
 export type JobState = "waiting" | "delayed" | "blocked" | "running" | "done" | "failed" | "cancelled";
 
 /** The index is part of the storage format. */
@@ -68,10 +72,16 @@ export class JobDraft implements JobSpec {
   dueAtMs: number;
   after: readonly JobName[];
   state: JobState;
-  /** Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job with a key keeps it while it is retried. */
+  /**
+   * Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job with a key keeps it while it
+   * is retried.
+   */
   order: number;
   position: number;
-  /** The position of the command that added it, which distinguishes it from other jobs with its id. 0 if it was added before version 3. */
+  /**
+   * The position of the command that added it, which distinguishes it from other jobs with its id. 0 if it was added
+   * before version 3.
+   */
   serial: number;
   addedAtMs: number;
   /** When a delayed job becomes due, or an ended one is dropped. */
@@ -89,7 +99,10 @@ export class JobDraft implements JobSpec {
   next: JobSpec | undefined;
   /** Only declared, so that a job without it has no slot for it. */
   declare extras?: JobExtras | undefined;
-  /** For a job with a key that was retried or postponed: its place among the jobs without a key, from when it became due again. Since version 3. */
+  /**
+   * For a job with a key that was retried or postponed: its place among the jobs without a key, from when it became due
+   * again. Since version 3.
+   */
   declare retryOrder?: number;
 
   constructor(from: JobSpec & Partial<JobRecord>) {
@@ -146,8 +159,8 @@ export type JobRecord = Readonly<JobDraft>;
 /**
  * The scheduling state of one `key`. Its times are the group's.
  *
- * Ready lanes take turns, by priority. A lane does not know the limits, because they arrive with each worker. It stays ready until a worker finds it
- * at its limit, and a worker with looser limits wakes it again (`LaneReview`).
+ * Ready lanes take turns, by priority. A lane does not know the limits, because they arrive with each worker. It stays
+ * ready until a worker finds it at its limit, and a worker with looser limits wakes it again (`LaneReview`).
  */
 export interface LaneRecord {
   readonly type: "lane";
@@ -243,7 +256,10 @@ export interface WaiterRecord {
   readonly failure: StoredFailure | undefined;
 }
 
-/** The job `child` names the job `id` in its `after`. The record is in the queue of `id`, and keeps that job until `child` has ended. */
+/**
+ * The job `child` names the job `id` in its `after`. The record is in the queue of `id`, and keeps that job until
+ * `child` has ended.
+ */
 export interface EdgeRecord {
   readonly type: "edge";
   readonly id: string;

@@ -41,9 +41,13 @@ import {
   type StoredFailure,
 } from "./records.ts";
 
-// Schedules and followed lists. Each has a mark that moves in the command that adds its jobs, so any number of nodes can send the same.
+// Schedules and followed lists. Each has a mark that moves in the command that adds its jobs, so any number of nodes
+// can send the same.
 
-/** Takes the time `job.dueAtMs` of the schedule `job.id`, unless that or a later one was taken. The first one only sets the mark. */
+/**
+ * Takes the time `job.dueAtMs` of the schedule `job.id`, unless that or a later one was taken. The first one only sets
+ * the mark.
+ */
 export interface TakeTime extends Operation {
   readonly code: 55;
   readonly job: JobSpec;
@@ -52,7 +56,10 @@ export interface TakeTime extends Operation {
   /** The queue's memory limit. 0: none, or unknown. Since version 3. */
   readonly bytesMax: number;
 }
-/** Starts to follow a list after the position `since`, unless the queue already follows it. The answer is false if it is not a list. */
+/**
+ * Starts to follow a list after the position `since`, unless the queue already follows it. The answer is false if it is
+ * not a list.
+ */
 export interface StartFollowing extends Operation {
   readonly code: 56;
   readonly list: string;
@@ -77,7 +84,10 @@ export interface TakeItems extends Operation {
 
 const kind = KIND.queue;
 const COMMON = { command: "write", kinds: [kind], isDuty: true, changes: "other", urgency: "normal" } as const;
-/** A follower with fewer open jobs may use some of the memory that producers leave free. Otherwise a long list could block the queue that shortens it. */
+/**
+ * A follower with fewer open jobs may use some of the memory that producers leave free. Otherwise a long list could
+ * block the queue that shortens it.
+ */
 const OPEN_JOBS_MIN = 256;
 const PREFIX_BYTES_MAX = 64;
 /** The flags of `TakeTime`. */
@@ -97,7 +107,11 @@ export function followedJob(prefix: string, number: number, { value }: ListItem,
   return { id: `${prefix}-${number}`, value, lane, priority: 0, dueAtMs: 0, after: NO_JOBS };
 }
 
-/** The memory that a follower may add to a queue now. @param bytesMax - the queue's limit, or 0 */
+/**
+ * The memory that a follower may add to a queue now.
+ *
+ * @param bytesMax - the queue's limit, or 0
+ */
 export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number, version: number): number {
   const overdraft =
     version < 3

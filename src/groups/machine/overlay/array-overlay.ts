@@ -219,7 +219,10 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
 }
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;
-/** @param items - the items as the overlay stores them @param array - the command's view */
+/**
+ * @param items - the items as the overlay stores them
+ * @param array - the command's view
+ */
 type MovingMethod = (items: unknown[], args: unknown[], views: ViewContext, array: unknown) => unknown;
 
 const MOVING: ReadonlyMap<PropertyKey, MovingMethod> = new Map<PropertyKey, MovingMethod>([

@@ -7,9 +7,17 @@ import { findUnstorable, type UnstorableValue } from "./unstorable-values.ts";
 
 /** What the views of individual objects need from the `Overlay`. */
 export interface ViewContext {
-  /** The value as the command sees it. @param value - of the state, or kept by `keep` */
+  /**
+   * The value as the command sees it.
+   *
+   * @param value - of the state, or kept by `keep`
+   */
   view(value: unknown): unknown;
-  /** The value as an overlay keeps it. @param value - as the command has it */
+  /**
+   * The value as an overlay keeps it.
+   *
+   * @param value - as the command has it
+   */
   keep(value: unknown): unknown;
   /** As `keep`, for a value that is only looked up. */
   find(value: unknown): unknown;

@@ -18,7 +18,10 @@ const SET_ALGEBRA: ReadonlySet<PropertyKey> = new Set([
   "isDisjointFrom",
 ]);
 
-/** A copy-on-write view of a map or set in the state, for a trial run. A set is treated as a map from each value to itself. */
+/**
+ * A copy-on-write view of a map or set in the state, for a trial run. A set is treated as a map from each value to
+ * itself.
+ */
 export class TableOverlay implements ProxyHandler<Table> {
   readonly #views: ViewContext;
   readonly #prototype: object;

@@ -9,7 +9,10 @@ export interface UnstorableValue {
 
 /** How many values are searched. An invalid value beyond that is detected by the next snapshot. */
 const VALUES_MAX = 20_000;
-/** Records that had too many fields to be searched. They are remembered, because counting fields takes as long as listing them. */
+/**
+ * Records that had too many fields to be searched. They are remembered, because counting fields takes as long as
+ * listing them.
+ */
 const LARGE_RECORDS = new WeakSet<object>();
 
 /**

@@ -1,11 +1,14 @@
-// A *bare* record has no prototype, like the results of `Object.create(null)` and `Object.groupBy`. The codec gives every record one, so a piece of a
-// snapshot lists the places of those that had none. A place counts the records among the piece's values, depth first, and in a map
-// all keys before the values.
+// A *bare* record has no prototype, like the results of `Object.create(null)` and `Object.groupBy`. The codec gives
+// every record one, so a piece of a snapshot lists the places of those that had none. A place counts the records among
+// the piece's values, depth first, and in a map all keys before the values.
 import { LIMITS } from "../../../env/index.ts";
 import { DecodeError } from "../../../wire/index.ts";
 import { kindOf } from "./plain-kinds.ts";
 
-/** Whether a record inherits nothing. That includes one with an empty prototype, which some parsers create because it is faster. */
+/**
+ * Whether a record inherits nothing. That includes one with an empty prototype, which some parsers create because it is
+ * faster.
+ */
 export function isBare(record: object): boolean {
   const prototype: object | null = Object.getPrototypeOf(record);
   return prototype !== Object.prototype && (prototype === null || !Object.hasOwn(prototype, "isPrototypeOf"));
@@ -28,7 +31,11 @@ export function barePlacesIn(values: readonly unknown[]): number[] | undefined {
   return places;
 }
 
-/** Removes the prototype of the records at these places. @throws DecodeError */
+/**
+ * Removes the prototype of the records at these places.
+ *
+ * @throws DecodeError
+ */
 export function makeBare(values: readonly unknown[], places: unknown): void {
   const records: object[] = [];
   visitItems(values, 0, (record) => records.push(record));

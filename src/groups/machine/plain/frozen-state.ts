@@ -9,7 +9,10 @@ type AnyMap = Map<unknown, unknown>;
 
 /** A `Map` up to this size is copied like any other object, because guarding it would cost more. */
 const COPIED_MAP_SIZE_MAX = 128;
-/** The most that is copied in one step: at the start, for one command, or for one entry of a large `Map`. It takes some tens of milliseconds. */
+/**
+ * The most that is copied in one step: at the start, for one command, or for one entry of a large `Map`. It takes some
+ * tens of milliseconds.
+ */
 const BUDGET = { values: 500_000, perObject: 16, perEntry: 4, bytesPerValue: 64 } as const;
 
 /** Freezes one state machine's state. A snapshot and a digest may each have it frozen at a different position. */
@@ -26,7 +29,11 @@ export class StateFreezer {
     return this.#frozen.size > 0;
   }
 
-  /** The result is already aborted if this state cannot be frozen. @param isStrict - guard small `Map`s too */
+  /**
+   * The result is already aborted if this state cannot be frozen.
+   *
+   * @param isStrict - guard small `Map`s too
+   */
   freeze(state: object, isStrict = false): FrozenState {
     const frozen: FrozenState = new FrozenState(this.#guards, isStrict, () => {
       this.#frozen.delete(frozen);
@@ -52,21 +59,27 @@ export class StateFreezer {
 /**
  * A plain state as it was at one moment, while commands keep changing it.
  *
- * Everything outside of large `Map`s is copied at the start. Of a large `Map`, only the references to its keys and values are. A command can change
- * such a value only after it has got it from the `Map`, whose guard saves the value's old form first.
+ * Everything outside of large `Map`s is copied at the start. Of a large `Map`, only the references to its keys and
+ * values are. A command can change such a value only after it has got it from the `Map`, whose guard saves the value's
+ * old form first.
  *
- * For example, a command gets user 7 and changes her balance. The snapshot reaches user 7 later, and finds the saved copy. For user 8, it finds none,
- * so the live object is still as it was.
+ * For example, a command gets user 7 and changes her balance. The snapshot reaches user 7 later, and finds the saved
+ * copy. For user 8, it finds none, so the live object is still as it was.
  */
 export class FrozenState {
-  /** Reads like the state. Its large `Map`s are stand-ins that can only be iterated, and throw once this is released. */
+  /**
+   * Reads like the state. Its large `Map`s are stand-ins that can only be iterated, and throw once this is released.
+   */
   root!: object;
   /** Why the state could not be kept frozen. */
   abortReason: string | undefined;
   readonly #guards: MapGuards;
   readonly #isStrict: boolean;
   readonly #onReleased: () => void;
-  /** The old form of each object that a command may have changed. It is by identity, because an object may be in several places. */
+  /**
+   * The old form of each object that a command may have changed. It is by identity, because an object may be in several
+   * places.
+   */
   readonly #saved = new Map<object, object>();
   /** The same for bytes, which several views may share. */
   readonly #savedBuffers = new Map<ArrayBufferLike, ArrayBufferLike>();
@@ -83,7 +96,10 @@ export class FrozenState {
     this.#left = BUDGET.values;
   }
 
-  /** Keeps the old form of a value that a command is about to get. Never throws, because the command must behave as on every other member. */
+  /**
+   * Keeps the old form of a value that a command is about to get. Never throws, because the command must behave as on
+   * every other member.
+   */
   save(value: object): unknown {
     try {
       return this.#copy(value, true, 0);
@@ -105,7 +121,9 @@ export class FrozenState {
     this.release();
   }
 
-  /** @param isKept - a command may change the value, so its copy is kept. Otherwise it is encoded next, and dies young */
+  /**
+   * @param isKept - a command may change the value, so its copy is kept. Otherwise it is encoded next, and dies young
+   */
   #copy(value: unknown, isKept: boolean, depth: number): unknown {
     if (!isObject(value)) return value;
     const saved = this.#saved.get(value);
@@ -183,7 +201,11 @@ export class FrozenState {
       throw new RangeError("too much of the state is outside of large Maps, or a command has read too much of it");
   }
 
-  /** Guards a large `Map`. @returns a `Map` whose iterators yield copies of its present entries */
+  /**
+   * Guards a large `Map`.
+   *
+   * @returns a `Map` whose iterators yield copies of its present entries
+   */
   #standInFor(map: AnyMap): AnyMap {
     // V8 copies these two straight from the hash table.
     const [keys, values] = [[...Map.prototype.keys.call(map)], [...Map.prototype.values.call(map)]];

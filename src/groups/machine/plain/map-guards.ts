@@ -12,8 +12,8 @@ const ENTRY_ITERATORS: readonly PropertyKey[] = ["entries", Symbol.iterator];
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 
 /**
- * Reports each key and value that a `Map` gives out, before the caller gets it. The map's methods are shadowed by own properties. There is no proxy, so
- * `===` and `structuredClone` work as always.
+ * Reports each key and value that a `Map` gives out, before the caller gets it. The map's methods are shadowed by own
+ * properties. There is no proxy, so `===` and `structuredClone` work as always.
  */
 export class MapGuards {
   readonly #handOut: HandOut;

@@ -3,8 +3,9 @@ import { copyOf } from "./plain-copy.ts";
 import { kindOf } from "./plain-kinds.ts";
 
 /**
- * Copies a chunk of a snapshot, so that commands can continue while it is encoded. The copy has the same encoding. This is several times faster than
- * `copyOf`, because it does not track shared references, which a snapshot does not preserve either.
+ * Copies a chunk of a snapshot, so that commands can continue while it is encoded. The copy has the same encoding. This
+ * is several times faster than `copyOf`, because it does not track shared references, which a snapshot does not
+ * preserve either.
  *
  * @throws TypeError if the codec would reject the chunk
  */

@@ -12,8 +12,8 @@ export function copyOf<T>(value: T): T {
 }
 
 /**
- * Like `copyOf`, for a state that a command is tried on. Returns undefined if the state is not plain data, because the copy would share that part, or
- * if it is too large to copy in one event-loop tick.
+ * Like `copyOf`, for a state that a command is tried on. Returns undefined if the state is not plain data, because the
+ * copy would share that part, or if it is too large to copy in one event-loop tick.
  */
 export function trialCopyOf<T extends object>(state: T): T | undefined {
   try {
@@ -61,7 +61,9 @@ class Copier {
   readonly #sources: object[] = [];
   readonly #copies: object[] = [];
   #places: Map<object, number> | undefined;
-  /** Copies whose items are still those of the original. Maps and sets are still empty, and come with their original. */
+  /**
+   * Copies whose items are still those of the original. Maps and sets are still empty, and come with their original.
+   */
   readonly #records: Record<string, unknown>[] = [];
   readonly #arrays: unknown[][] = [];
   readonly #tables: (readonly [Table, Table])[] = [];
@@ -189,7 +191,10 @@ function holdsObjects(record: Readonly<Record<string, unknown>>): boolean {
   return false;
 }
 
-/** Copies a value. If reading it throws, as a getter may, it is returned as is, so that the error reaches the caller instead of the replica. */
+/**
+ * Copies a value. If reading it throws, as a getter may, it is returned as is, so that the error reaches the caller
+ * instead of the replica.
+ */
 export function copyIfPossible<T>(value: T): T {
   try {
     return copyOf(value);

@@ -1,7 +1,10 @@
 import { types } from "node:util";
 import { kindOf as kindOfValue } from "../../../wire/index.ts";
 
-/** The classes of plain data. `typed` is a typed array of any element type, `Buffer` included; `buffer` an `ArrayBuffer` or a `DataView`. */
+/**
+ * The classes of plain data. `typed` is a typed array of any element type, `Buffer` included; `buffer` an `ArrayBuffer`
+ * or a `DataView`.
+ */
 export type PlainKind = "record" | "array" | "map" | "set" | "date" | "typed" | "buffer";
 
 /**
