@@ -19,7 +19,7 @@ const TESTED_ELSEWHERE = [
   "mosaik/tickets",
   // They need a TDX guest: see `test/features/tdx`.
   "mosaik/tdx",
-  // It runs on one node, after the others are lost: see `test/features/groups/recover.test.ts`.
+  // It runs on one node, after the others are lost: see `test/features/groups/formation/recover.test.ts`.
   ".recover(",
 ];
 /** Reports to the test once the node has met both others and is ready. It also stands in for the registry of the discovery guide. */

@@ -1,6 +1,6 @@
 // Every public feature once, through the public API, on three nodes with real TLS and real disks. The tests share one cluster and run in order. The
 // details of each feature are tested in the simulator. `test/features/adapters`, `test/features/http`, `services/tls.test.ts` and
-// `groups/roles-tls.test.ts` cover the other entry points, services and roles over TLS, and the `*.long.test.ts` files add real processes.
+// `groups/peers/roles-tls.test.ts` cover the other entry points, services and roles over TLS, and the `*.long.test.ts` files add real processes.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { createReadStream, mkdtempSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";

@@ -1,0 +1,164 @@
+// Deploys that add a queue to `emits`, or change what a command emits.
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { defineMachine, deliverJobs } from "../../../../src/index.ts";
+import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
+import { expectProblem } from "../../../support/groups/problem-kit.ts";
+import { loggersOf, Mails, NAMES, serviceOf, shop, workOn } from "../outbox-kit.ts";
+
+const SKIPPED = /`emit` added no job to queue `mails`/;
+const SWITCHED = /switches to version 2 now.* `audit` was used for the first time.* no longer be rolled back/;
+
+/** All voters have a new build, and the group has not switched to it. It has used `mail`, but not `audit`. */
+async function upgraded(nodes: Nodes, machine = shop()) {
+  const { startAll, deploy } = serviceOf(nodes, 3);
+  await (await startAll(shop({ version: 1 }))).execute({ mail: "old" });
+  const [ada, bob] = [await deploy("ada", machine), await deploy("bob", machine), await deploy("cyd", machine)];
+  return { ada, bob, deploy };
+}
+
+scenario("`emit` warns once and not in a replay, until the first use of a command ends the delay", async (nodes) => {
+  const { ada, deploy } = await upgraded(nodes);
+  deepEqual(loggersOf(nodes, SKIPPED), []);
+  for (const mail of ["one", "two"]) {
+    equal((await ada.execute({ mail })).result, false);
+    await nodes.sleep(1_000);
+  }
+  await (await deploy("cyd", shop())).compact();
+  equal((await (await deploy("cyd", shop({ version: 1 }))).query("count")).result, 3);
+  for (const name of ["cyd", "observer"]) await deploy(name, shop());
+  deepEqual([loggersOf(nodes, SKIPPED), loggersOf(nodes, SWITCHED)], [NAMES, []]);
+  deepEqual((await ada.executeMany([{ audit: "first" }, { mail: "three" }])).result, [true, true]);
+  equal(loggersOf(nodes, SWITCHED).length, 1);
+});
+
+scenario("without a first use, a new queue takes effect after the delay", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", shop({ version: 1 }))).execute({ mail: "old" });
+  const group = await deploy("ada", shop(), { tuning: { versionDelayMs: 10_000 } });
+  equal((await group.execute({ mail: "early" })).result, false);
+  await nodes.sleep(11_000);
+  equal((await group.execute({ mail: "late" })).result, true);
+});
+
+scenario("a first use does not end the delay of a version that adds no queue", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", shop())).execute({ mail: "old" });
+  await (await deploy("ada", shop({ version: 3 }))).execute("confirm");
+  equal((await (await deploy("ada", shop())).query("count")).result, 2);
+});
+
+for (const holder of ["cyd", "observer"])
+  scenario(
+    `a first use waits for an ${holder === "cyd" ? "unreachable voter" : "older observer"}, and then fails`,
+    async (nodes) => {
+      const { ada, bob, deploy } = await upgraded(nodes);
+      // As for any version, an observer counts while it is connected to the leader, which it is for a while after a strong read.
+      const observer = holder === "observer" ? await deploy(holder, shop({ version: 1 })) : undefined;
+      const members = [nodes.network(holder).peerId];
+      if (holder === "cyd") await nodes.network(holder).close();
+      await nodes.sleep(2_000);
+      await observer?.query("count");
+      const startMs = nodes.nowMs();
+      const calls = [ada, bob].map(async (group) => {
+        const [first, next] = [group.execute({ audit: "held" }), group.execute({ mail: "behind it" })];
+        await rejects(first, ({ code, outcome, details }) => {
+          deepEqual([code, outcome, details.members], ["command-unsupported", "not-applied", members]);
+          return nodes.nowMs() - startMs >= 5_000;
+        });
+        equal((await next).result, false);
+      });
+      await Promise.all(calls);
+      await nodes.sleep(6_000);
+      await observer?.query("count");
+      const waiting = ada.execute({ audit: "first" });
+      await nodes.sleep(500);
+      deepEqual(loggersOf(nodes, SWITCHED), []);
+      await deploy(holder, shop());
+      equal((await waiting).result, true);
+    },
+  );
+
+scenario("a new command waits for the last voter of the deploy, whose previous build lacked it", async (nodes) => {
+  const { startAll, deploy } = serviceOf(nodes, 3);
+  await startAll(defineMachine("shop", { state: () => ({ count: 0 }), commands: {} }));
+  const groups = [await deploy("ada", shop()), await deploy("bob", shop())];
+  await nodes.network("cyd").close();
+  await nodes.sleep(500);
+  const calls = Promise.all(groups.map(async (group) => (await group.execute({ mail: "first" })).result));
+  const [results] = await Promise.all([calls, nodes.sleep(500).then(() => deploy("cyd", shop()))]);
+  deepEqual(results, [true, true]);
+});
+
+scenario("a forgotten `version` and a removed queue are named, and a rollback undoes both", async (nodes) => {
+  const { start, deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", shop({ emits: [Mails] }))).execute({ mail: "kept" });
+  await start("observer", shop());
+  await nodes.within(
+    30_000,
+    nodes.until(() => loggersOf(nodes, /increase `version`, because `emits` has changed/).length > 0),
+  );
+  await nodes.network("observer").close();
+  await start("ada", shop());
+  await expectProblem(nodes, "ada", "ended", /increase `version`, because `emits` has changed/);
+  await start("ada", shop({ version: 3, emits: [] }));
+  await expectProblem(nodes, "ada", "ended", /queue `mails`, which this build does not list: keep it in `emits`/);
+  equal((await (await deploy("ada", shop({ emits: [Mails] }))).query("count")).result, 1);
+  expectErrors(
+    nodes,
+    ...nodes.log
+      .filter(({ level, message }) => level === "error" && /`emits`/.test(message))
+      .map(({ message }) => message),
+  );
+});
+
+scenario("the replay check covers undelivered messages", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", shop())).execute({ mail: "ada" });
+  await deploy("ada", shop());
+  deepEqual(nodes.network("ada").status().problems, []);
+  await deploy("ada", shop({ suffix: "!" }));
+  await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
+});
+
+for (const [way, expected] of [
+  ["a rollback", "ada"],
+  ["a forced compaction", "ada!"],
+]) {
+  scenario(`messages that a replay has changed wait for ${way}`, async (nodes) => {
+    const { deploy } = serviceOf(nodes, 1);
+    await (await deploy("ada", shop())).execute({ mail: "ada" });
+    const deliver = async (machine: ReturnType<typeof shop>) => {
+      const group = await deploy("ada", machine);
+      const { jobs, values } = workOn(nodes, "ada");
+      deliverJobs(group, jobs, Mails);
+      await nodes.sleep(15_000);
+      return { group, values };
+    };
+    let service = await deliver(shop({ suffix: "!" }));
+    deepEqual([...service.values], []);
+    await expectProblem(nodes, "ada", "outbox-stuck", /different messages for old commands.*roll back/);
+    if (way === "a rollback") service = await deliver(shop());
+    else await service.group.compact({ force: true });
+    await nodes.sleep(5_000);
+    deepEqual(service.values, [expected]);
+  });
+}
+
+scenario("the comparison of replicas repairs a member whose messages differ", async (nodes) => {
+  const { startAll, deploy } = serviceOf(nodes, 3);
+  await startAll(shop());
+  const odd = await deploy("cyd", shop({ suffix: "!" }));
+  await odd.execute({ mail: "ada" });
+  await nodes.sleep(30_000);
+  ok(loggersOf(nodes, /is fetching theirs/).includes("cyd"));
+  const { jobs, values } = workOn(nodes, "cyd");
+  deliverJobs(odd, jobs, Mails);
+  await nodes.sleep(8_000);
+  deepEqual(values, ["ada"]);
+  expectErrors(
+    nodes,
+    ...nodes.log
+      .filter(({ level, message }) => level === "error" && /differ|diverge/.test(message))
+      .map(({ message }) => message),
+  );
+});
