@@ -1,4 +1,4 @@
-/** Measures `mosaik backup --every` to a folder, and the restore of a day. docs/internals/bench.md explains the shortcuts. Needs Linux. */
+/** Measures `mosaik backup --every` to a folder, and the restore of a day. bench/README.md explains the shortcuts. Needs Linux. */
 import { once } from "node:events";
 import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
