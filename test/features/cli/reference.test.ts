@@ -22,6 +22,7 @@ const PAGES: Readonly<Record<string, string>> = {
 /** A guide explains these commands, so their sections link to it instead of repeating it. */
 const GUIDES: Readonly<Record<string, string>> = {
   ui: "[Web dashboard](../../operating/status.md#web-dashboard)",
+  sql: "[From a shell](../../guides/sql-tools.md#from-a-shell)",
   vote: "[Two replicas](../../operating/deploy.md#two-replicas)",
   backup: "[Backup and restore](../../operating/backup.md)",
   restore: "[Restore](../../operating/backup.md#restore)",
@@ -34,8 +35,9 @@ const GUIDES: Readonly<Record<string, string>> = {
 /** Above this line a page is written by hand. */
 const MARK = "<!-- Generated from --help by: npm test -- --update test/features/cli/reference.test.ts -->";
 const WIDTH = 120;
-/** Options that docs/reference/command.md explains. */
-const COMMON = [...Object.keys(NETWORK_OPTIONS), "json", "help"].map((name) => `--${name}`);
+/** Options that the parts written by hand explain once for all commands. */
+const SHARED = ["json", "help", "listen", "advertise", "typed", "key-type"];
+const COMMON = [...Object.keys(NETWORK_OPTIONS), ...SHARED].map((name) => `--${name}`);
 const COMMON_DATA_DIR = "the node's `dataDir` (default: MOSAIK_DATA_DIR)";
 
 function sectionOf(command: CliCommand): readonly string[] {
