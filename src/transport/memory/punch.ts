@@ -3,7 +3,7 @@ import type { MemoryConnection } from "./connection.ts";
 import type { MemoryLeg } from "./relay-leg.ts";
 import type { MemoryTransport } from "./transport.ts";
 
-/** One end of a punch, which has got the relay's introduction. */
+/** @internal One end of a punch, which has got the relay's introduction. */
 export interface Puncher {
   readonly transport: MemoryTransport;
   /** Its connection to the relay, which it closes when it gives up. */
@@ -16,6 +16,7 @@ export class Introduction {
   #first: Puncher | undefined;
 
   /**
+   * @internal
    * @param connect - opens a connection between two transports, whatever their NATs, and returns the first one's end
    */
   accept(second: Puncher, connect: (one: MemoryTransport, other: MemoryTransport) => MemoryConnection): void {
