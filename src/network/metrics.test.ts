@@ -7,7 +7,7 @@ const stats = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, items
 
 function metricsWith(streams: object): NetworkMetrics {
   const traffic = { sentBytes: 0, receivedBytes: 0 };
-  const endpoint = { links: new Set(), secrets: [], traffic, counters: { refused: new Map() } };
+  const endpoint = { links: new Set(), secrets: [], traffic, punches: new Map(), counters: { refused: new Map() } };
   const discovery = { directory: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
   const services = { statsOfEach: new Map() };
   const id = UniqueId.from("shop");
