@@ -115,9 +115,18 @@ describe("a gateway's `fetch`, in Hono", () => {
     await using shop = await start();
     const [wait, watch] = [shop.post(TAKE), await shop.post(WATCH)];
     await shop.post({ calls: [["orders", "set", "a", 1]] });
+    // On a busy host, the watch may not have sent the event by the time that the write is answered.
+    const reader = (watch.body as ReadableStream<Uint8Array>).getReader();
+    let [text, isOver] = ["", false];
+    const read = async (): Promise<void> => {
+      const { done, value = [] } = await reader.read();
+      [text, isOver] = [text + Buffer.from(value).toString(), done];
+    };
+    while (!isOver && !text.includes('"key":"a"')) await read();
+    equal(isOver, false);
     await shop.calls.close();
     match(await (await wait).text(), /"result"/);
-    match(await watch.text(), /"key":"a"/);
+    while (!isOver) await read();
     equal((await shop.post(SIZE)).status, 503);
   });
 
