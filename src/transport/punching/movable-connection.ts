@@ -8,9 +8,9 @@ const ID_BYTES = 16;
 const HEADER_BYTES = ID_BYTES + 8;
 /**
  * A paused link still gets so many last bytes of its circuit, which would be lost with the relay. Its channel keeps
- * them.
+ * them. By default, Linux lets each of the circuit's two connections buffer up to 36 MiB.
  */
-const DRAINED_BYTES_MAX = 16 * 1024 * 1024;
+const DRAINED_BYTES_MAX = 80 * 1024 * 1024;
 
 /**
  * A relayed connection that can continue on a stream of a punched carrier, without its link noticing.
