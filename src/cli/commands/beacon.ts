@@ -25,7 +25,7 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
     ...LISTEN_OPTIONS,
     "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id each start)" },
     "no-relay": { type: "boolean", help: "do not relay (also: MOSAIK_RELAY=0)" },
-    punch: { type: "boolean", help: "help nodes behind NAT to connect directly (experimental)" },
+    punch: { type: "boolean", help: "let nodes behind NAT connect directly (experimental)" },
   },
   async run(call) {
     const dataDir = call.values["data-dir"];
