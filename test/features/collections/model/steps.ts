@@ -115,7 +115,16 @@ function transactionOf(targets: readonly Target[]): fc.Arbitrary<Transaction> {
 
 function raceOf(kind: KindName): fc.Arbitrary<Action[]> {
   const targets = TARGETS.filter((target) => target.kind === kind);
-  return fc.array(fc.oneof(anyCall(targets.filter(isWrite)), transactionOf(targets)), { minLength: 2, maxLength: 4 });
+  return fc
+    .array(fc.oneof(anyCall(targets.filter(isWrite)), transactionOf(targets)), { minLength: 2, maxLength: 4 })
+    .map((actions) => actions.map((action, at) => (at === 0 ? action : withoutSchemaForSum(action))));
+}
+
+/** Outside a transaction, a map does not validate a sum while an earlier write to the key is pending. */
+function withoutSchemaForSum(action: Action): Action {
+  if ("calls" in action || action.kind !== "defineMap" || action.name !== "increment") return action;
+  const { schema: _, ...definition } = action.definition;
+  return { ...action, definition };
 }
 
 const race = fc.oneof(...[...new Set(TARGETS.filter(isWrite).map(({ kind }) => kind))].map(raceOf));
