@@ -30,7 +30,11 @@ export function formatVerdict({ comparisons, counts, compactions, problems }: Ve
     ),
     row("", ["ok", "failed"]),
     ...Object.entries(counts).map(([name, { ok, failed }]) => row(name, [`${ok}`, `${failed}`])),
-    ...(compactions < 2 ? ["warning: too few compactions to show that they free memory, so run for longer"] : []),
+    row("", ["compactions"]),
+    ...Object.entries(compactions).map(([group, count]) => row(group, [`${count}`])),
+    ...(Math.max(...Object.values(compactions)) < 2
+      ? ["warning: too few compactions to show that they free memory, so run for longer"]
+      : []),
     ...problems,
     problems.length === 0 ? "passed" : "FAILED",
   ].join("\n");

@@ -19,6 +19,7 @@ export class Service implements AsyncDisposable {
   readonly #folder: string;
   readonly #project: string;
   readonly #firstPort: number;
+  readonly #isSteady: boolean;
   readonly #children = new Set<Child>();
   /** The processes that should be running now. */
   readonly #measured = new Map<string, Child>();
@@ -26,10 +27,11 @@ export class Service implements AsyncDisposable {
   readonly #observers = { ok: 0, failed: 0 };
 
   /** @param folder - gets a log file and a subfolder for each process */
-  constructor(folder: string, project: string, firstPort: number) {
+  constructor(folder: string, project: string, firstPort: number, isSteady: boolean) {
     this.#folder = folder;
     this.#project = project;
     this.#firstPort = firstPort;
+    this.#isSteady = isSteady;
   }
 
   async start(): Promise<void> {
@@ -123,6 +125,7 @@ export class Service implements AsyncDisposable {
       MOSAIK_EXPECT: `${SLOTS.length}`,
       MOSAIK_LISTEN: "127.0.0.1:0",
       MOSAIK_SECRET: "a secret for the processes of the soak",
+      SOAK_STEADY: `${this.#isSteady}`,
       TMPDIR: join(this.#folder, name),
       ...variables,
     };

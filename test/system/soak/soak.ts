@@ -5,8 +5,17 @@ import { install } from "./install.ts";
 import type { Sample } from "./sample.ts";
 import { PORTS, Service } from "./service.ts";
 
-export async function soak(folder: string, durationMs: number, onSample: (sample: Sample) => void): Promise<void> {
-  await using service = new Service(folder, await install(folder), await freePortRange(PORTS));
+export interface Plan {
+  readonly durationMs: number;
+  readonly isSteady: boolean;
+}
+
+export async function soak(
+  folder: string,
+  { durationMs, isSteady }: Plan,
+  onSample: (sample: Sample) => void,
+): Promise<void> {
+  await using service = new Service(folder, await install(folder), await freePortRange(PORTS), isSteady);
   await service.start();
   const startMs = performance.now();
   const elapsedMs = (): number => performance.now() - startMs;

@@ -2,20 +2,22 @@ import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { MIB } from "./bounds.ts";
 import type { ProcessSample, Sample } from "./sample.ts";
-import { PROCESSES, verdictOf } from "./verdict.ts";
+import { PROCESSES, type Verdict, verdictOf } from "./verdict.ts";
 
 const REQUESTS_PER_SECOND = 200;
 const IDLE = { pid: 1, heapBytes: 0, bufferBytes: 0, rssBytes: 0, descriptors: 0, diskBytes: 0, files: 0 };
 
 /** Twenty minutes in which only one process changes. */
-function problemsOf(at: (seconds: number) => Partial<ProcessSample>, process = "member-0"): readonly string[] {
+function verdictWith(at: (seconds: number) => Partial<ProcessSample>, process = "member-0"): Verdict {
   const others = Object.fromEntries(PROCESSES.map((name) => [name, IDLE]));
   const samples = Array.from({ length: 80 }, (_, number): Sample => {
     const seconds = 15 * (number + 1);
     return { seconds, processes: { ...others, [process]: { ...IDLE, ...at(seconds) } }, events: {} };
   });
-  return verdictOf(samples).problems;
+  return verdictOf(samples);
 }
+
+const problemsOf = (...run: Parameters<typeof verdictWith>): readonly string[] => verdictWith(...run).problems;
 
 /** A busy log that rises and falls, and a quiet one that only rises. */
 function logsAt(seconds: number) {
@@ -47,6 +49,10 @@ test("a leak of 136 bytes for each request fails, even under the logs", () => {
     };
     deepEqual(problemsOf(leaking), [`member-0: ${measure} grew beyond its bound`]);
   }
+});
+
+test("compactions are counted for each group", () => {
+  deepEqual(verdictWith(logsAt).compactions, { web: 7, stock: 0 });
 });
 
 test("a log that is never compacted fails", () => {

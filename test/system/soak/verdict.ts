@@ -26,8 +26,8 @@ export interface Verdict {
   readonly comparisons: readonly Comparison[];
   /** Requests, reminders and events of the whole run. */
   readonly counts: Readonly<Record<string, Counts>>;
-  /** How often the busiest log was shorter than in the previous sample. */
-  readonly compactions: number;
+  /** How often each log of `member-0` was shorter than in the previous sample, by group. */
+  readonly compactions: Readonly<Record<string, number>>;
   /** Empty if the run has passed. */
   readonly problems: readonly string[];
 }
@@ -67,9 +67,15 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
   }
   const lost = samplesOf("client", samples).at(-1)?.lostRequests ?? 0;
   if (lost > 0) problems.push(`graceful restarts lost ${lost} of the client's requests: see client.log`);
-  const lengths = samplesOf("member-0", samples).map(({ logEntries }) => logEntries?.["reports"] ?? 0);
-  const compactions = lengths.filter((length, at) => length < (lengths[at - 1] ?? 0)).length;
-  return { comparisons, counts, compactions, problems };
+  return { comparisons, counts, compactions: compactionsIn(samplesOf("member-0", samples)), problems };
+}
+
+function compactionsIn(samples: readonly ProcessSample[]): Record<string, number> {
+  const countOf = (group: string): number => {
+    const lengths = samples.map(({ logEntries }) => logEntries?.[group] ?? 0);
+    return lengths.filter((length, at) => length < (lengths[at - 1] ?? 0)).length;
+  };
+  return Object.fromEntries(Object.keys(samples.at(-1)?.logEntries ?? {}).map((group) => [group, countOf(group)]));
 }
 
 function compareTroughs(measure: Measure, early: readonly ProcessSample[], late: readonly ProcessSample[]) {

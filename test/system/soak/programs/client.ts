@@ -7,12 +7,14 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "mosaik/client";
 import type { Counts, Phase } from "../sample.ts";
-import { Carts, Checkouts, GATEWAY_TOKEN } from "./definitions.ts";
+import { Carts, Checkouts, GATEWAY_TOKEN, IS_STEADY } from "./definitions.ts";
 import { addToSamples, onPhase } from "./probe.ts";
 
 const CUSTOMERS = 32;
 const TIMEOUT_MS = 30_000;
 const PAUSE_AFTER_FAILURE_MS = 50;
+/** The longest time that a customer waits between two requests of a steady run. */
+const THINK_MS_MAX = 1_500;
 
 interface Customer {
   readonly name: string;
@@ -109,6 +111,7 @@ async function browse(customer: Customer): Promise<never> {
       console.error(`${new Date().toISOString()} ${name} (${during}): ${error}`);
       await sleep(PAUSE_AFTER_FAILURE_MS);
     }
+    if (IS_STEADY) await sleep(randomInt(THINK_MS_MAX));
   }
 }
 

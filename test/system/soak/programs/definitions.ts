@@ -11,6 +11,8 @@ import {
 } from "mosaik";
 
 export const GATEWAY_TOKEN = "a-token-for-the-clients-of-the-soak";
+/** See `--steady` in main.ts. */
+export const IS_STEADY = process.env["SOAK_STEADY"] === "true";
 
 const REMINDER_MS = 500;
 /** Long enough for a crash, an election and the leases of a job and its report, on a slow host. */

@@ -7,9 +7,20 @@ import { closeServer } from "mosaik/http";
 import { openDatabase } from "mosaik/sqlite";
 import { buildApp } from "../../../../examples/stock/app.ts";
 import { openShop } from "../../../../examples/stock/shop.ts";
-import { Carts, Checkouts, Clicks, GATEWAY_TOKEN, Quotes, Reminders, Settings, Views } from "./definitions.ts";
+import {
+  Carts,
+  Checkouts,
+  Clicks,
+  GATEWAY_TOKEN,
+  IS_STEADY,
+  Quotes,
+  Reminders,
+  Settings,
+  Views,
+} from "./definitions.ts";
 import { addToSamples } from "./probe.ts";
 
+const MEMBERS = 3;
 const ORDERS_KEPT = 200;
 /** Small enough to share a buffer with other log entries. */
 const REPORT = "r".repeat(3_900);
@@ -65,9 +76,21 @@ void views.whileLeader(async ({ signal }) => {
   while (!signal.aborted) await Promise.all([cleanUp().catch(console.error), sleep(CLEAN_UP_INTERVAL_MS)]);
 });
 
-/** Keeps one group so busy that it compacts its log many times, even on a host that serves few requests. */
-async function report(): Promise<void> {
-  while (server.listening) await Promise.all([reports.set(0, REPORT).catch(console.error), sleep(REPORT_INTERVAL_MS)]);
+async function keepWriting(intervalMs: number, write: () => Promise<unknown>): Promise<void> {
+  while (server.listening) await Promise.all([write().catch(console.error), sleep(intervalMs)]);
+}
+
+/** Tops up the customers' writes, so that each log is full within an hour. The group `web` is busy enough. */
+function fillLogs(): void {
+  const fill = (perSecond: number, write: () => Promise<unknown>) =>
+    void keepWriting((MEMBERS * 1_000) / perSecond, write);
+  fill(11, () => settings.set("filled", Date.now()));
+  fill(7, () => carts.collection(Settings).set("filled", Date.now()));
+  fill(4, () => jobs.collection(Settings).set("filled", Date.now()));
+  fill(6, () => views.execute({ add: "filled" }));
+  // These two logs are limited by their bytes.
+  fill(3, () => db.batch([["UPDATE stock SET count = count + length(?)", [REPORT.slice(0, 500)]]]));
+  fill(2, () => reports.set(0, REPORT));
 }
 
 addToSamples(async () => {
@@ -91,6 +114,8 @@ process.once("SIGTERM", async () => {
   await Promise.all([closeServer(server), app.close()]);
   await network.close();
 });
-void report();
+if (IS_STEADY) fillLogs();
+// Keeps one group so busy that it compacts its log many times, even on a host that serves few requests.
+else void keepWriting(REPORT_INTERVAL_MS, () => reports.set(0, REPORT));
 process.send?.("ready");
 for await (const _ of clicked);
