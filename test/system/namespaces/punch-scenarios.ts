@@ -44,9 +44,10 @@ export async function randomPortsStayRelayed(world: Namespaces, log: Log): Promi
   const term = await ada.ask("term");
   await eventually(async () => {
     await shareEverything(ada, bob);
-    ok((await attempts("failed", ada, bob)) >= 2);
+    // Groups, services and streams each make their own attempts, so the fourth is a retry.
+    ok((await attempts("failed", ada, bob)) >= 4);
   }, 30_000);
-  log("two attempts have failed");
+  log("an attempt and its retry have failed");
   deepEqual([await ada.pathsTo(bob), await ada.ask("term")], [[beacon.peerId], term]);
 }
 
