@@ -4,6 +4,7 @@ import { checkOptions, DEADLINE, isSignal, type LogUnknown } from "./options/cal
 import type { Deadline, Handle } from "./public-types.ts";
 import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
+import { deferred } from "./waits/deferred.ts";
 import { limitWait } from "./waits/limit-wait.ts";
 import { whenSettled } from "./waits/when-settled.ts";
 
@@ -21,16 +22,14 @@ export class Closer {
   readonly #timers: Pick<Env, "after">;
   readonly #policy: LogUnknown;
   readonly #giveUp = new AbortController();
-  #resolve: (cause: MosaikError | undefined) => void = () => {};
+  readonly #end = deferred<MosaikError | undefined>();
   #closing: Promise<void> | undefined;
 
   /** @param policy - for the options of `close` */
   constructor(timers: Pick<Env, "after">, policy: LogUnknown) {
     this.#timers = timers;
     this.#policy = policy;
-    this.closed = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
+    this.closed = this.#end.promise;
   }
 
   /** True once the shutdown has started. */
@@ -55,7 +54,7 @@ export class Closer {
    * Runs `shutDown` on the first call, and then resolves `closed` with `cause`. Later calls return the same promise.
    */
   start(shutDown: () => Promise<void>, cause?: MosaikError): Promise<void> {
-    this.#closing ??= shutDown().then(() => this.#resolve(cause));
+    this.#closing ??= shutDown().then(() => this.#end.resolve(cause));
     return this.#closing;
   }
 
@@ -73,7 +72,7 @@ export class Closer {
 
   /** Resolves `closed`, because the resource behind the handle has ended. */
   onEnded(cause: MosaikError | undefined): void {
-    this.#resolve(cause);
+    this.#end.resolve(cause);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { type Channel, channel } from "node:diagnostics_channel";
-import { CapturedContext } from "../env/index.ts";
+import { CapturedContext, deferred } from "../env/index.ts";
 import type { AddTrace, CallTrace, CommandTrace, HandlerTrace, JobTrace, SendTrace, TraceMessage } from "./messages.ts";
 
 /** One traced operation. Only the first call of `succeed` or `fail` counts. */
@@ -76,16 +76,13 @@ export class Tracer<M extends TraceMessage> {
    * middle of the library's work.
    */
   #openSpan(message: Span<M>["message"]): Span<M> {
-    let settle: (failure?: { readonly error: unknown }) => void;
-    const outcome = new Promise<{ readonly error: unknown } | undefined>((resolve) => {
-      settle = resolve;
-    });
+    const { promise: outcome, resolve: settle } = deferred<{ readonly error: unknown } | undefined>();
     void outcome.then((failure) => {
       if (failure !== undefined) this.#error.publish(Object.assign(message, failure));
       this.#asyncStart.publish(message);
       this.#asyncEnd.publish(message);
     });
-    return { message, succeed: () => settle(), fail: (error) => settle({ error }) };
+    return { message, succeed: () => settle(undefined), fail: (error) => settle({ error }) };
   }
 }
 
