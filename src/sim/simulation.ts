@@ -463,10 +463,10 @@ export class SimulatedNode {
   }
 
   /** The group since the last start. Each start joins all groups again. */
-  group(name: string): Group<AnyMachine> {
+  group<M extends AnyMachine = AnyMachine>(name: string): Group<M> {
     const group = this.#groups.get(name);
     if (group === undefined) throw new Error(`${this.name} has not joined group ${name} since its last start`);
-    return group;
+    return group as Group<M>;
   }
 
   hasGroup(name: string): boolean {

@@ -1,23 +1,15 @@
 // The node's side of `mosaik leave`, in the simulator.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { test } from "node:test";
 import { defineQueue, type NetworkOptions } from "../../../src/index.ts";
 import { leave } from "../../../src/operate/leave.ts";
 import type { OperatedNode } from "../../../src/operate/perform-task.ts";
-import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { openDatabase } from "../../../src/sqlite/index.ts";
 import { Counter, type Counters, counted } from "../../support/groups/nodes.ts";
-import { SEEDS } from "../../support/seeds.ts";
+import { scenarioWith } from "../../support/simulate.ts";
 import { column } from "../sqlite/kit.ts";
 
-function check(title: string, scenario: (simulation: Simulation) => Promise<void>): void {
-  test(title, async () => {
-    for (const seed of SEEDS) {
-      const simulation = new Simulation({ seed, tracesEvents: false });
-      await simulation.world.run(() => scenario(simulation));
-    }
-  });
-}
+const scenario = scenarioWith({ tracesEvents: false });
 
 /** Has a node leave, and returns the groups that it left. The directory only supplies the names in messages. */
 async function leaveOn({ network }: SimulatedNode): Promise<readonly string[]> {
@@ -27,7 +19,7 @@ async function leaveOn({ network }: SimulatedNode): Promise<readonly string[]> {
   return groups.map(({ group }) => group);
 }
 
-const counterOf = (node: SimulatedNode): Counters => node.group("counter") as unknown as Counters;
+const counterOf = (node: SimulatedNode): Counters => node.group("counter");
 
 /** Waits until every group of the nodes has this many voters, also after any election that was about to start. */
 async function settle(simulation: Simulation, nodes: readonly SimulatedNode[], count: number): Promise<void> {
@@ -51,7 +43,7 @@ async function startThree(simulation: Simulation, last: { isDurable?: boolean; l
   return [ada, bob, cyd] as const;
 }
 
-check("one node grows to three despite an outage, and returns to one under writes", async (simulation) => {
+scenario("one node grows to three despite an outage, and returns to one under writes", async (simulation) => {
   let expect = 1;
   simulation.optionsAtStart = () => ({ expect });
   const ada = await simulation.addNode("ada");
@@ -85,7 +77,7 @@ check("one node grows to three despite an outage, and returns to one under write
   equal(await counted(counterOf(ada), "strong"), acknowledged);
 });
 
-check("a running job can still use a database while its node leaves", async (simulation) => {
+scenario("a running job can still use a database while its node leaves", async (simulation) => {
   const nodes = await startThree(simulation);
   const Mails = defineQueue<string>("mails");
   const [stays, , goes] = nodes.map(({ network }) => ({
@@ -106,7 +98,7 @@ check("a running job can still use a database while its node leaves", async (sim
   deepEqual(await column(stays.db, "SELECT name FROM sent"), ["welcome"]);
 });
 
-check("a node that restarts after leaving votes again, and the next one waits for it", async (simulation) => {
+scenario("a node that restarts after leaving votes again, and the next one waits for it", async (simulation) => {
   const [ada, bob, cyd] = await startThree(simulation);
   await leaveOn(cyd);
   await cyd.restart();
@@ -126,7 +118,7 @@ check("a node that restarts after leaving votes again, and the next one waits fo
   equal(await counted(counterOf(ada), "strong"), 1);
 });
 
-check("one node keeps the data if all leave concurrently", async (simulation) => {
+scenario("one node keeps the data if all leave concurrently", async (simulation) => {
   const nodes = await startThree(simulation);
   const results = await Promise.allSettled(nodes.map(leaveOn));
   const stayed = nodes.filter((_, index) => results[index]?.status === "rejected");
@@ -134,7 +126,7 @@ check("one node keeps the data if all leave concurrently", async (simulation) =>
   for (const node of stayed) equal(await counted(counterOf(node), "strong"), 1);
 });
 
-check("a node leaves no group if it is the last voter of one", async (simulation) => {
+scenario("a node leaves no group if it is the last voter of one", async (simulation) => {
   const [ada] = await startThree(simulation);
   await ada.join("own", { machine: Counter, expect: 1 }).when.online();
   await rejects(leaveOn(ada), { code: "refused", message: /`own`, because this node is its last voter/ });
@@ -145,7 +137,7 @@ for (const [kind, last, message] of [
   ["has no disk", { isDurable: false }, /on disk/],
   ["never leads", { leadership: "never" }, /ready to lead/],
 ] as const) {
-  check(`a group is not left to a voter that ${kind}`, async (simulation) => {
+  scenario(`a group is not left to a voter that ${kind}`, async (simulation) => {
     const [ada, bob, cyd] = await startThree(simulation, last);
     await leaveOn(ada);
     await settle(simulation, [bob, cyd], 2);
@@ -153,7 +145,7 @@ for (const [kind, last, message] of [
   });
 }
 
-check("a node stays if its next start could form an empty group", async (simulation) => {
+scenario("a node stays if its next start could form an empty group", async (simulation) => {
   const nodes = await startThree(simulation);
   const restartWith = async (options: NetworkOptions): Promise<void> => {
     simulation.optionsAtStart = () => options;

@@ -81,7 +81,7 @@ for (const [when, failingRead] of [
 it("an observer copies the file, and follows later writes", () =>
   withDatabase(COMPACTING, async ({ sim, dbs, open }) => {
     await insert(dbs[0], 40);
-    const db = open(await sim.node("dan"), { leadership: "observer", expect: undefined } as never);
+    const db = open(await sim.node("dan"), { leadership: "observer", expect: undefined });
     await db.when.online();
     await insert(dbs[1], 2);
     equal(await rowCount(db), 42);

@@ -1,29 +1,22 @@
 // A database as its operators see it: in status, metrics and the gateway, and restored from a pending backup.
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
-import { describe, it } from "node:test";
+import { describe } from "node:test";
 import { statusText } from "../../../src/cli/commands/status-text.ts";
 import { gateway } from "../../../src/gateway/index.ts";
 import { defineMachine } from "../../../src/groups/index.ts";
 import { hashBytes, Identity, idOfName, Secret } from "../../../src/identity/index.ts";
 import { CollectionReader, clusterStatusOf, InspectionClient, Surveyor } from "../../../src/inspection/index.ts";
-import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { type Database, type DatabaseOptions, openDatabase } from "../../../src/sqlite/index.ts";
 import { putBackup } from "../../sim/disks/backups.ts";
-import { SEEDS } from "../../support/seeds.ts";
+import { scenarioWith } from "../../support/simulate.ts";
 import { column } from "./kit.ts";
 
 const secret = "a secret that is long enough";
 const migrations = ["CREATE TABLE stock (item TEXT PRIMARY KEY, photo BLOB)"];
 const Counter = defineMachine("counter", { state: () => ({ value: 0 }), commands: { add: (state) => ++state.value } });
 
-function check(title: string, scenario: (simulation: Simulation) => Promise<void>): void {
-  it(title, async () => {
-    for (const seed of SEEDS) {
-      const simulation = new Simulation({ seed, usualDelay: { fromUs: 5_000, toUs: 20_000 } });
-      await simulation.world.run(() => scenario(simulation));
-    }
-  });
-}
+const scenario = scenarioWith({ usualDelay: { fromUs: 5_000, toUs: 20_000 } });
 
 function open({ network }: SimulatedNode, options: Partial<DatabaseOptions> = {}, name = "shop"): Database {
   return openDatabase(network, name, { expect: 1, migrations, ...options } as DatabaseOptions);
@@ -61,7 +54,7 @@ async function backupWithTea(node: SimulatedNode): Promise<Buffer> {
 }
 
 describe("a database", () => {
-  check("shows its size in the status, and the progress of a copy", async (simulation) => {
+  scenario("shows its size in the status, and the progress of a copy", async (simulation) => {
     const ada = await simulation.addNode("ada", { nodeName: "ada", secret });
     const db = open(ada, { tuning: { snapshotEveryEntries: 8 } });
     ada.join("plain", { expect: 1, machine: Counter });
@@ -84,7 +77,7 @@ describe("a database", () => {
     await inspector.close();
   });
 
-  check("has metrics while it is open", async (simulation) => {
+  scenario("has metrics while it is open", async (simulation) => {
     const ada = await simulation.addNode("ada");
     const db = open(ada);
     await db.query("INSERT INTO stock VALUES ('tea', zeroblob(100000))");
@@ -97,7 +90,7 @@ describe("a database", () => {
     equal(ada.network.metrics().includes("mosaik_database"), false);
   });
 
-  check("is rejected by a gateway", async (simulation) => {
+  scenario("is rejected by a gateway", async (simulation) => {
     const ada = await simulation.addNode("ada");
     const db = open(ada);
     const options = {
@@ -117,7 +110,7 @@ describe("a database", () => {
 });
 
 describe("a pending backup", () => {
-  check(
+  scenario(
     "restores a database on all members, and a late member with the same file reports nothing",
     async (simulation) => {
       const backup = await backupWithTea(await simulation.addNode("old"));
@@ -143,7 +136,7 @@ describe("a pending backup", () => {
     },
   );
 
-  check("of the wrong kind stops its group from forming, and says why", async (simulation) => {
+  scenario("of the wrong kind stops its group from forming, and says why", async (simulation) => {
     const ada = await simulation.addNode("ada");
     const counter = ada.network.groups.join("counter", { expect: 1, machine: Counter });
     await counter.execute("add");

@@ -1,6 +1,6 @@
 import type { CollectionsMachine, CollectionsState } from "../../../../src/collections/state/index.ts";
 import { LIMITS, type SeededRandom, SimulationError } from "../../../../src/env/index.ts";
-import { type Group, type OpenOptions, type RoleOptions, THIS_CODE } from "../../../../src/groups/index.ts";
+import { type OpenOptions, type RoleOptions, THIS_CODE } from "../../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { type Build, CURRENT } from "../../../compat/builds/builds.ts";
@@ -230,7 +230,7 @@ export class Members {
   /** @throws RunViolation `equal-states` */
   async checkEqualStates(): Promise<void> {
     const { homes } = this;
-    const groups = homes.map(({ node }) => node.group(WORKLOAD_GROUP) as unknown as Group<CollectionsMachine>);
+    const groups = homes.map(({ node }) => node.group<CollectionsMachine>(WORKLOAD_GROUP));
     const states = await Promise.all(groups.map((group) => group.query("state", { consistency: "weak" })));
     const texts = homes.map(({ node }, at) => textOf(this.#buildOf(node), states[at]?.result as CollectionsState));
     if (new Set(texts).size > 1) throw new RunViolation("equal-states", texts.join("\n"));

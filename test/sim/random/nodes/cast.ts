@@ -41,7 +41,7 @@ export class GroupMembers {
   }
 
   groupOf(node: SimulatedNode): WorkloadGroup {
-    return node.group(WORKLOAD_GROUP) as unknown as WorkloadGroup;
+    return node.group(WORKLOAD_GROUP);
   }
 
   isIn(node: SimulatedNode): boolean {

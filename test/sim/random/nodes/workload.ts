@@ -72,7 +72,7 @@ export class Client {
     this.#random = options.simulation.random.fork(`client/${options.id}`);
     this.#life = options.node.machine.life;
     this.#env = options.node.machine.env;
-    this.#group = options.node.group(WORKLOAD_GROUP) as unknown as WorkloadGroup;
+    this.#group = options.node.group(WORKLOAD_GROUP);
   }
 
   start(): void {
@@ -225,7 +225,7 @@ export class Client {
     const nodes = this.#members();
     if (nodes.length === 0) return end.unknown();
     const node = this.#random.pick(nodes);
-    const group = node.group(WORKLOAD_GROUP) as unknown as WorkloadGroup;
+    const group: WorkloadGroup = node.group(WORKLOAD_GROUP);
     const asked = group.outcomeOf(receipt, { timeoutMs: TIMEOUT_MS });
     const answer = await this.#waits.outcome(node, "outcomeOf", asked);
     // Other members than the sender do not know the result of an applied command. Only compare-and-set has a result to tell.
