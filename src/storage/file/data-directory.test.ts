@@ -1,4 +1,4 @@
-// What somebody who cleans up does to a data directory in use, on real files.
+// Deletes, moves or replaces a data directory that is in use, on real files.
 import { deepEqual, equal, notEqual, rejects } from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:net";
@@ -15,8 +15,8 @@ import { lockDirectory } from "./directory-lock.ts";
 const GROUP = hash("a group");
 const entry = (index: number): Entry => ({ index, term: 1, kind: 1, data: Uint8Array.of(index) });
 
-/** An environment whose directory is looked at when the test says so. */
-class Looks {
+/** An environment in which the periodic check of the directory runs only when the test asks for it. */
+class ManualChecks {
   readonly env: Env;
   #due: (() => void) | undefined;
   #onDue = (): void => {};
@@ -32,8 +32,8 @@ class Looks {
     this.env = { ...real, after };
   }
 
-  /** Resolves when the look is over, and the next one is waited for. */
-  async look(): Promise<void> {
+  /** Resolves once the check has ended, and the next one is scheduled. */
+  async run(): Promise<void> {
     const over = new Promise<void>((resolve) => {
       this.#onDue = resolve;
     });
@@ -51,10 +51,7 @@ async function withFolder(play: (root: string) => Promise<void>): Promise<void> 
   }
 }
 
-/**
- * Until it is taken: what the store does after a refusal is done between two tries. The first call looks whether the
- * files are there.
- */
+/** Retries an append until the directory has been restored. The empty write checks whether the files are still there. */
 async function persist(store: Storage, entries: readonly Entry[]): Promise<void> {
   for (;;) {
     try {
@@ -98,11 +95,11 @@ test("a data directory that was deleted is restored: the next start finds the pe
 test("a node without a store keeps its identity if its directory is deleted, and can still open a store", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
-    const looks = new Looks();
-    const first = await openDataDirectory(looks.env, path);
+    const checks = new ManualChecks();
+    const first = await openDataDirectory(checks.env, path);
     const secret = await first.loadOrCreateSecret();
     rmSync(path, { recursive: true });
-    await looks.look();
+    await checks.run();
     deepEqual(readdirSync(path), ["identity", ...locksIn(path), "spare"]);
     rmSync(path, { recursive: true });
     const store = await first.storage.open(GROUP);
@@ -116,12 +113,12 @@ test("a node without a store keeps its identity if its directory is deleted, and
 
 test("a lock still excludes others after its file is deleted, and the next check recreates the file", () =>
   withFolder(async (path) => {
-    const looks = new Looks();
-    const directory = await openDataDirectory(looks.env, path);
+    const checks = new ManualChecks();
+    const directory = await openDataDirectory(checks.env, path);
     await directory.loadOrCreateSecret();
     for (const name of locksIn(path)) rmSync(join(path, name));
     if (process.platform === "linux") await rejects(openDataDirectory(realEnv(), path), { code: "data-dir-locked" });
-    await looks.look();
+    await checks.run();
     equal(locksIn(path).length, 1);
     await rejects(openDataDirectory(realEnv(), path), { code: "data-dir-locked" });
     await directory.close();
@@ -153,8 +150,8 @@ test("a deleted directory is not restored once another process has taken it over
 test("a directory that another process took over is reclaimed only after that process and its files are gone", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
-    const looks = new Looks();
-    const first = await openDataDirectory(looks.env, path);
+    const checks = new ManualChecks();
+    const first = await openDataDirectory(checks.env, path);
     const secret = await first.loadOrCreateSecret();
     const store = await first.storage.open(GROUP);
     await store.append([entry(1)]);
@@ -167,13 +164,13 @@ test("a directory that another process took over is reclaimed only after that pr
     await second.close();
     for (let tries = 0; tries < 20; tries++) {
       await rejects(store.write({}), { code: "storage-full" });
-      await looks.look();
+      await checks.run();
     }
     const third = await openDataDirectory(realEnv(), path);
     deepEqual(await contentOf(third), { storeId: other.storeId, indexes: [1, 2] });
     await third.close();
     rmSync(path, { recursive: true });
-    await looks.look();
+    await checks.run();
     await persist(store, [entry(2)]);
     await store.close();
     deepEqual(await first.loadOrCreateSecret(), secret);
@@ -184,15 +181,15 @@ test("a directory that another process took over is reclaimed only after that pr
 test("a directory that was moved away is not recreated, and works again once it is back", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
-    const looks = new Looks();
-    const directory = await openDataDirectory(looks.env, path);
+    const checks = new ManualChecks();
+    const directory = await openDataDirectory(checks.env, path);
     await directory.loadOrCreateSecret();
     const store = await directory.storage.open(GROUP);
     await store.append([entry(1)]);
     renameSync(path, join(root, "elsewhere"));
-    // As the folder on which a volume was mounted.
+    // This stands for the mount point of a volume that is gone.
     mkdirSync(path);
-    await looks.look();
+    await checks.run();
     await rejects(store.write({}), { code: "storage-full", message: /no longer at its path/ });
     deepEqual(readdirSync(path), []);
     rmSync(path, { recursive: true });

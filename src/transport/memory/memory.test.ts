@@ -41,7 +41,7 @@ circuitConformance("memory, slow and choppy", () => {
 });
 
 /** A world in virtual time. Each node has its own environment, named by its address. The test can block the network. */
-function faults(title: string, story: (world: FaultWorld) => Promise<void>): void {
+function testWithFaults(title: string, story: (world: FaultWorld) => Promise<void>): void {
   test(title, async () => {
     const world = new VirtualWorld({ seed: 7 });
     const wire = { isCut: false, bytesPerSecond: undefined as number | undefined };
@@ -68,25 +68,28 @@ const isDialError = (failure: DialFailure) => (error: unknown) =>
   error instanceof DialError && error.failure === failure;
 
 suite("memory: faults of a relay", () => {
-  faults("a partition or a pause of the relay holds bytes back, and its crash breaks the circuit", async (bench) => {
-    const trio = await startTrio(bench);
-    const { here, there } = await openCircuit(trio);
-    const relay = bench.world.node(trio.relay.address);
-    bench.wire.isCut = true;
-    here.connection.write(Buffer.from("held"));
-    await bench.sleep(1_000);
-    relay.pause();
-    bench.wire.isCut = false;
-    bench.network.wake();
-    await bench.sleep(1_000);
-    assert.equal(there.text, "");
-    relay.resume();
-    await there.until(() => there.text === "held");
-    bench.network.crash(trio.relay.address);
-    await Promise.all([here.over(), there.over()]);
-  });
+  testWithFaults(
+    "a partition or a pause of the relay holds bytes back, and its crash breaks the circuit",
+    async (bench) => {
+      const trio = await startTrio(bench);
+      const { here, there } = await openCircuit(trio);
+      const relay = bench.world.node(trio.relay.address);
+      bench.wire.isCut = true;
+      here.connection.write(Buffer.from("held"));
+      await bench.sleep(1_000);
+      relay.pause();
+      bench.wire.isCut = false;
+      bench.network.wake();
+      await bench.sleep(1_000);
+      assert.equal(there.text, "");
+      relay.resume();
+      await there.until(() => there.text === "held");
+      bench.network.crash(trio.relay.address);
+      await Promise.all([here.over(), there.over()]);
+    },
+  );
 
-  faults("a token expires after 5 s, and the side that came in time is closed", async (bench) => {
+  testWithFaults("a token expires after 5 s, and the side that came in time is closed", async (bench) => {
     const trio = await startTrio(bench);
     const [inTime, late] = [trio.relay.transport.splice(), trio.relay.transport.splice()];
     await bench.sleep(LIMITS.relayTokenMs - 10);
@@ -100,22 +103,25 @@ suite("memory: faults of a relay", () => {
     await assertCarries(open);
   });
 
-  faults("a circuit lasts while bytes flow one way, and is closed when both ends have vanished", async (bench) => {
-    const trio = await startTrio(bench);
-    const { splice, here, there } = await openCircuit(trio);
-    there.connection.end();
-    for (let i = 1; i <= 6; i++) {
-      await bench.sleep(LIMITS.circuitIdleMs / 2);
-      here.connection.write(Uint8Array.of(i));
-      await there.until(() => there.length === i);
-    }
-    for (const { address } of [trio.a, trio.b]) bench.network.crash(address, { silent: true });
-    const beforeUs = bench.world.nowUs;
-    await splice.closed;
-    assert(bench.world.nowUs - beforeUs <= 2 * LIMITS.circuitIdleMs * 1000);
-  });
+  testWithFaults(
+    "a circuit lasts while bytes flow one way, and is closed when both ends have vanished",
+    async (bench) => {
+      const trio = await startTrio(bench);
+      const { splice, here, there } = await openCircuit(trio);
+      there.connection.end();
+      for (let i = 1; i <= 6; i++) {
+        await bench.sleep(LIMITS.circuitIdleMs / 2);
+        here.connection.write(Uint8Array.of(i));
+        await there.until(() => there.length === i);
+      }
+      for (const { address } of [trio.a, trio.b]) bench.network.crash(address, { silent: true });
+      const beforeUs = bench.world.nowUs;
+      await splice.closed;
+      assert(bench.world.nowUs - beforeUs <= 2 * LIMITS.circuitIdleMs * 1000);
+    },
+  );
 
-  faults("unfinished handshakes through one relay are limited like those from one address", async (bench) => {
+  testWithFaults("unfinished handshakes through one relay are limited like those from one address", async (bench) => {
     const { relay, a, b } = await startTrio(bench);
     for (let i = 0; i <= LIMITS.handshakesPerAddressMax; i++) {
       b.transport.acceptCircuit(a.identity.peerId, circuitAt(relay, relay.transport.splice().tokens[0]));
@@ -128,7 +134,7 @@ suite("memory: faults of a relay", () => {
 });
 
 suite("memory: faults", () => {
-  faults("a partition holds bytes back, and they come in order after the heal", async (bench) => {
+  testWithFaults("a partition holds bytes back, and they come in order after the heal", async (bench) => {
     const { near, far } = await connect(bench);
     const [here, there] = [new Reader(near), new Reader(far)];
     near.write(Buffer.from("before "));
@@ -146,7 +152,7 @@ suite("memory: faults", () => {
     assert.deepEqual([there.text, here.text], ["before during late", "and back"]);
   });
 
-  faults("what is sent into a partition is bounded by backpressure", async (bench) => {
+  testWithFaults("what is sent into a partition is bounded by backpressure", async (bench) => {
     const { near, far } = await connect(bench);
     bench.wire.isCut = true;
     const total = 8 * 1024 * 1024;
@@ -160,7 +166,7 @@ suite("memory: faults", () => {
     assert(Buffer.from(there.bytes).equals(sequence(0, total)));
   });
 
-  faults("a dial into a partition times out, and a later one succeeds", async (bench) => {
+  testWithFaults("a dial into a partition times out, and a later one succeeds", async (bench) => {
     const a = await TransportNode.listening(bench);
     const b = await TransportNode.listening(bench);
     bench.wire.isCut = true;
@@ -174,7 +180,7 @@ suite("memory: faults", () => {
     assert.equal(b.incomingCount, 1, "the first dial was given up");
   });
 
-  faults("a partition in the middle of a handshake frees both ends", async (bench) => {
+  testWithFaults("a partition in the middle of a handshake frees both ends", async (bench) => {
     const a = await TransportNode.listening(bench);
     const b = await TransportNode.listening(bench);
     const dialling = a.dial(b);
@@ -186,7 +192,7 @@ suite("memory: faults", () => {
     assert.equal(bench.network.connectionCount, 0);
   });
 
-  faults("a reset reaches both ends", async (bench) => {
+  testWithFaults("a reset reaches both ends", async (bench) => {
     const { a, b, near, far } = await connect(bench);
     const ends = [new Reader(near), new Reader(far)];
     bench.network.reset(b.address, a.address);
@@ -196,7 +202,7 @@ suite("memory: faults", () => {
     }
   });
 
-  faults("a reset in the middle of a handshake fails the dial", async (bench) => {
+  testWithFaults("a reset in the middle of a handshake fails the dial", async (bench) => {
     const a = await TransportNode.listening(bench);
     const b = await TransportNode.listening(bench);
     const failed = assert.rejects(a.dial(b), isDialError("handshake-failed"));
@@ -206,7 +212,7 @@ suite("memory: faults", () => {
     assert.equal(b.incomingCount, 0);
   });
 
-  faults("a half-open connection carries nothing, while a new one works", async (bench) => {
+  testWithFaults("a half-open connection carries nothing, while a new one works", async (bench) => {
     const { a, b, near, far } = await connect(bench);
     const [here, there] = [new Reader(near), new Reader(far)];
     bench.network.halfOpen(a.address, b.address);
@@ -220,28 +226,31 @@ suite("memory: faults", () => {
     await reader.until(() => reader.length === 5);
   });
 
-  faults("a process that is killed resets its peers; its next life takes the address", async (bench) => {
-    const { a, b, near, far } = await connect(bench);
-    const here = new Reader(near);
-    const there = new Reader(far);
-    far.write(Buffer.from("last words"));
-    const { address } = b;
-    bench.world.node(address).crash();
-    bench.network.crash(address);
-    await here.closed();
-    assert(here.closes[0] instanceof Error);
-    assert.equal(here.text, "last words", "what had left arrives");
-    assert.deepEqual(there.closes, [], "the dead hear nothing");
-    await assert.rejects(
-      a.transport.dial({ id: undefined, addresses: [address] }, PROTOCOL, { signal: never() }),
-      isDialError("unreachable"),
-    );
-    const next = await TransportNode.listening(bench, address);
-    await a.dial(next);
-    await next.next();
-  });
+  testWithFaults(
+    "a killed process resets its connections, and a restarted process reuses the address",
+    async (bench) => {
+      const { a, b, near, far } = await connect(bench);
+      const here = new Reader(near);
+      const there = new Reader(far);
+      far.write(Buffer.from("last words"));
+      const { address } = b;
+      bench.world.node(address).crash();
+      bench.network.crash(address);
+      await here.closed();
+      assert(here.closes[0] instanceof Error);
+      assert.equal(here.text, "last words", "what had left arrives");
+      assert.deepEqual(there.closes, [], "the dead hear nothing");
+      await assert.rejects(
+        a.transport.dial({ id: undefined, addresses: [address] }, PROTOCOL, { signal: never() }),
+        isDialError("unreachable"),
+      );
+      const next = await TransportNode.listening(bench, address);
+      await a.dial(next);
+      await next.next();
+    },
+  );
 
-  faults("a machine that loses its power says nothing, until it is back and asked", async (bench) => {
+  testWithFaults("peers notice a power loss only after the host returns", async (bench) => {
     const { a, b, near, far } = await connect(bench);
     const here = new Reader(near);
     new Reader(far);
@@ -260,7 +269,7 @@ suite("memory: faults", () => {
     assert.equal(here.length, 0);
   });
 
-  faults("a paused node answers when it goes on", async (bench) => {
+  testWithFaults("a paused node answers once it resumes", async (bench) => {
     const { b, near, far } = await connect(bench);
     const [here, there] = [new Reader(near), new Reader(far)];
     bench.world.node(b.address).pause();
@@ -272,7 +281,7 @@ suite("memory: faults", () => {
     assert.deepEqual([here.closes, there.closes], [[], []]);
   });
 
-  faults("a slow wire takes its time", async (bench) => {
+  testWithFaults("a slow link delays bytes by its rate", async (bench) => {
     const { near, far } = await connect(bench);
     const there = new Reader(far);
     bench.wire.bytesPerSecond = 100_000;
@@ -317,7 +326,7 @@ suite("memory: determinism", () => {
     return digest.digest("hex");
   }
 
-  test("one seed has one history, also beside others", async () => {
+  test("a seed gives the same history, even while other worlds run", async () => {
     const alone = await history(1);
     const [again, other, beside] = await Promise.all([history(1), history(2), history(1)]);
     assert.deepEqual([again, beside], [alone, alone]);
