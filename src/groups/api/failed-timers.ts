@@ -1,5 +1,6 @@
 import type { GroupProblems } from "../../env/index.ts";
 import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
+import { SkippedTimers } from "./skipped-timers.ts";
 
 interface Failure {
   readonly timer: PendingTimer;
@@ -13,8 +14,7 @@ interface Failure {
 export class FailedTimers {
   readonly #group: string;
   readonly #problems: GroupProblems;
-  readonly #byId = new Map<string, Failure>();
-  #timers: MachineTimers | undefined;
+  readonly #skipped = new SkippedTimers<Failure>();
   #reported: Failure | undefined;
 
   constructor(group: string, problems: GroupProblems) {
@@ -23,23 +23,12 @@ export class FailedTimers {
   }
 
   add(timer: PendingTimer, cause: unknown): void {
-    this.#byId.set(timer.id, { timer, cause });
-    this.#timers?.skip(timer);
+    this.#skipped.add({ timer, cause });
   }
 
   /** Called after each change of the state. Forgets the timers that are gone, and reports the oldest of the others. */
   follow(timers: MachineTimers | undefined): void {
-    if (timers === undefined) return;
-    // A rebuild or a snapshot has replaced the state.
-    if (timers !== this.#timers) for (const { timer } of this.#byId.values()) timers.skip(timer);
-    this.#timers = timers;
-    if (this.#byId.size === 0) return;
-    for (const { timer } of this.#byId.values()) {
-      if (!timers.has(timer)) this.#byId.delete(timer.id);
-      // The rest can wait, unless this list has outgrown the state.
-      else if (this.#byId.size <= timers.size) break;
-    }
-    this.#report(this.#byId.values().next().value);
+    if (timers !== undefined) this.#report(this.#skipped.follow(timers));
   }
 
   /** The message omits the error's text, which may contain the application's data. */

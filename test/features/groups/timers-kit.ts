@@ -17,17 +17,31 @@ export interface AlarmOptions {
   extraMs?: number;
   /** The command of a timer whose id starts with `bug` no longer throws. */
   isFixed?: boolean;
+  /** Adds the command `chime`, to which the timers whose id starts with `new` lead. */
+  hasChime?: boolean;
   maxOutboxBytes?: number;
 }
 
 /** Records each timer that fires, and how late it is. */
-export function alarms({ version = 2, clock, extraMs = 0, isFixed = false, maxOutboxBytes }: AlarmOptions = {}) {
+export function alarms({
+  version = 2,
+  clock,
+  extraMs = 0,
+  isFixed = false,
+  hasChime = false,
+  maxOutboxBytes,
+}: AlarmOptions = {}) {
+  const commandOf = (id: string) => {
+    if (hasChime && id.startsWith("new")) return { chime: id } as never;
+    return { ring: id.startsWith("invalid") ? (Symbol() as never) : id };
+  };
+  const chime = ({ rung }: { rung: object[] }, id: string) => void rung.push({ id, lateMs: 0 });
   return defineMachine("alarms", {
     version,
     clock,
     emits: [Mails],
     maxOutboxBytes,
-    onTimer: version < 2 ? undefined : (id) => ({ ring: id.startsWith("invalid") ? (Symbol() as never) : id }),
+    onTimer: version < 2 ? undefined : commandOf,
     state: () => ({ times: new Map<string, number>(), rung: [] as { id: string; lateMs: number }[] }),
     commands: {
       set({ times }, [id, inMs]: readonly [string, number], context: ApplyContext) {
@@ -41,6 +55,7 @@ export function alarms({ version = 2, clock, extraMs = 0, isFixed = false, maxOu
         if (id.startsWith("bug") && !isFixed) throw new Error("a bug");
         cancelTimer(context, `after ${id}`);
       },
+      ...((hasChime ? { chime } : {}) as object),
       backfill({ times }, _: undefined, context: ApplyContext) {
         for (const [id, atMs] of times) setTimer(context, id, atMs);
       },

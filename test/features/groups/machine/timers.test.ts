@@ -166,6 +166,37 @@ scenario("a full outbox only delays timers, and is reported", async (nodes) => {
   deepEqual(await rungOn(group), ["tea"]);
 });
 
+scenario("timers whose command a voter lacks wait for it, and let others pass", async (nodes) => {
+  const { deploy, deployAll } = alarmsOf(nodes, 3);
+  const [, bob] = (await deployAll()) as [Alarms, Alarms, Alarms];
+  const canary = await deploy("ada", { hasChime: true });
+  await canary.transferLeadership(nodes.network("ada").peerId);
+  const ids = ["new 1", "tea", "new 2", "new 3", "cake"];
+  await canary.executeMany(ids.map((id) => ({ set: [id, 100] as const })));
+  await nodes.sleep(1_000);
+  deepEqual(await rungOn(bob), ["tea", "cake"]);
+  await expectProblem(nodes, "ada", "timers-delayed", /timer "new 1" until all members have command `chime`/);
+  await canary.executeMany([{ cancel: "new 1" }, { set: ["soup", 100] }]);
+  await canary.compact();
+  for (const name of ["bob", "cyd"]) await deploy(name, { hasChime: true });
+  await expectResolved(nodes, "ada", "timers-delayed");
+  await nodes.sleep(1_000);
+  deepEqual(await rungOn(canary), ["tea", "cake", "soup", "new 2", "new 3"]);
+});
+
+scenario("a leader that loses its role no longer reports the timers that it has set aside", async (nodes) => {
+  const { deploy, deployAll } = alarmsOf(nodes, 3);
+  await deployAll();
+  const canary = await deploy("ada", { hasChime: true });
+  await canary.transferLeadership(nodes.network("ada").peerId);
+  await canary.execute({ set: ["new", 100] });
+  await expectProblem(nodes, "ada", "timers-delayed", /`chime`/);
+  await canary.transferLeadership();
+  await expectResolved(nodes, "ada", "timers-delayed");
+  await nodes.sleep(1_000);
+  deepEqual(await rungOn(canary), ["new"]);
+});
+
 scenario("a leader without the `write` role fires timers", async (nodes) => {
   const options = { machine: alarms(), require: { write: { tags: ["writer"] } } };
   const leader = (await nodes.start("ada")).groups.join("alarms", { ...options, expect: 1 });
