@@ -49,6 +49,7 @@ it("`setTimer`, `cancelTimer` and `onTimer` name each mistake", () => {
   const without = running((context) => cancelTimer(context, "a"), { onTimer: undefined });
   throws(() => localMachine(without).execute(START), /in a state machine with `onTimer`/);
   throws(() => running(() => {}, { onTimer: "run" }), /`onTimer`.*must be a function/);
+  throws(() => running(() => {}, { onTimer: async () => START }), /`onTimer`.*remove `async`/);
   throws(() => running(() => {}, { emits: [{ name: "mosaik:timers" }] }), /reserved for timers/);
 });
 
@@ -171,6 +172,29 @@ it("a firing runs only while its timer is set and due, in `applyBatch` too", () 
     else for (const command of logged) copy.apply(command);
     deepEqual([ran.splice(0), copy.timers], [["set", "cancel", "fired a"], new Map([["c", 9]])]);
   }
+});
+
+it("`checkHistory` rejects a build that gives an old timer's id another meaning, unless its command is new", () => {
+  const build = (onTimer: (id: string) => object, added: object = {}) =>
+    defineMachine("orders", {
+      state: () => ({}),
+      onTimer: onTimer as never,
+      commands: {
+        ...added,
+        remind: (_, _id?: string) => {},
+        place: (_, id: string, context) => setTimer(context, id, context.timeMs),
+        timeOut: (_, _id?: string) => {},
+      },
+    });
+  const first = build((id) => ({ timeOut: id }));
+  const history = recordHistory(first, {
+    commands: (random) => (random() < 0.5 ? { place: "tea" } : { remind: "tea" }),
+  });
+  const check = (...parts: Parameters<typeof build>) => checkHistory(build(...parts), history);
+  throws(() => check((id) => ({ timeOut: id.split("/")[1] })), /timer 'tea', but .* `timeOut` with undefined: keep/);
+  throws(() => check((id) => ({ remind: id })), /timer 'tea', but .* `remind` with 'tea'/);
+  check((id) => ({ timeOut: id.split("/").at(-1) }));
+  check((id) => ({ expire: { id } }), { expire: () => {} });
 });
 
 it("the stored forms of timers do not change", () => {
