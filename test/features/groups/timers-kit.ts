@@ -1,6 +1,7 @@
 import {
   type ApplyContext,
   cancelTimer,
+  defineClassMachine,
   defineMachine,
   emit,
   type Group,
@@ -68,4 +69,23 @@ export type Alarms = Group<ReturnType<typeof alarms>>;
 
 export async function rungOn(group: Alarms): Promise<string[]> {
   return (await group.query("rung")).result.map(({ id }) => id);
+}
+
+/** A class that lists each command except `set`, with the id of its timer. */
+export function classAlarms(typeOf: (id: string) => string, addedCommands: string[] = []) {
+  const create = () => {
+    let rung: string[] = [];
+    return {
+      apply({ type, id }: { type: string; id: string }, context: ApplyContext) {
+        if (type === "set") setTimer(context, id, context.timeMs + 100);
+        else rung.push(`${type} ${id}`);
+      },
+      query: (_query: null) => rung,
+      snapshot: () => rung,
+      restore(stored: Iterable<unknown>) {
+        rung = [...stored] as string[];
+      },
+    };
+  };
+  return defineClassMachine("alarms", create, { addedCommands, onTimer: (id) => ({ type: typeOf(id), id }) });
 }

@@ -14,7 +14,7 @@ import {
 } from "../../../../src/index.ts";
 import { checkHistory, checkMachine, localMachine, recordHistory } from "../../../../src/testing/index.ts";
 import { LocalLog, loggedCommand, MachineCopy } from "../../../../src/testing/machine-copy.ts";
-import { alarms } from "../timers-kit.ts";
+import { alarms, classAlarms } from "../timers-kit.ts";
 
 /** `run` gets the id of a timer, or `start`. The state lists the ids for which it returned. */
 const running = (run: (context: ApplyContext, id: string) => unknown, options: object = {}) =>
@@ -195,6 +195,20 @@ it("`checkHistory` rejects a build that gives an old timer's id another meaning,
   throws(() => check((id) => ({ remind: id })), /timer 'tea', but .* `remind` with 'tea'/);
   check((id) => ({ timeOut: id.split("/").at(-1) }));
   check((id) => ({ expire: { id } }), { expire: () => {} });
+});
+
+it("`checkHistory` lets a class's old timer lead to another command only if that is in `addedCommands`", () => {
+  const history = recordHistory(
+    classAlarms(() => "ring"),
+    { commands: () => ({ type: "set", id: "tea" }) },
+  );
+  const check = (added: string[]) =>
+    checkHistory(
+      classAlarms(() => "chime", added),
+      history,
+    );
+  throws(() => check([]), /timer 'tea', but `onTimer` now returns .*'chime'/);
+  check(["chime"]);
 });
 
 it("the stored forms of timers do not change", () => {

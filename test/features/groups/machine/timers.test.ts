@@ -4,11 +4,12 @@ import { statusText } from "../../../../src/cli/commands/status-text.ts";
 import { dropMessages, type OpenOptions } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
+import { deployer } from "../../../support/groups/redeploy.ts";
 import { collect } from "../../sqlite/backup-kit.ts";
 import { SECRET, statusOf } from "../cluster-status.ts";
 import { asleep, untilAsleep } from "../hibernation-kit.ts";
 import { loggersOf, Mails, NAMES, serviceOf } from "../outbox-kit.ts";
-import { type AlarmOptions, type Alarms, alarms, rungOn } from "../timers-kit.ts";
+import { type AlarmOptions, type Alarms, alarms, classAlarms, rungOn } from "../timers-kit.ts";
 
 function alarmsOf(nodes: Nodes, expect: number) {
   const service = serviceOf(nodes, expect);
@@ -182,6 +183,23 @@ scenario("timers whose command a voter lacks wait for it, and let others pass", 
   await expectResolved(nodes, "ada", "timers-delayed");
   await nodes.sleep(1_000);
   deepEqual(await rungOn(canary), ["tea", "cake", "soup", "new 2", "new 3"]);
+});
+
+scenario("the timers of a class wait only for a command in `addedCommands`", async (nodes) => {
+  const deploy = deployer(nodes, 3);
+  const [Old, New] = [classAlarms(() => "ring"), classAlarms((id) => (id === "new" ? "chime" : "ring"), ["chime"])];
+  for (const name of ["bob", "cyd"]) await deploy(name, Old);
+  const canary = await deploy("ada", New);
+  await canary.when.online();
+  await nodes.sleep(1_000);
+  await canary.transferLeadership(nodes.network("ada").peerId);
+  await canary.executeMany(["new", "tea"].map((id) => ({ type: "set", id })));
+  await expectProblem(nodes, "ada", "timers-delayed", /timer "new" until all members have command `chime`/);
+  deepEqual((await canary.query(null)).result, ["ring tea"]);
+  for (const name of ["bob", "cyd"]) await (await deploy(name, New)).when.online();
+  await expectResolved(nodes, "ada", "timers-delayed");
+  await nodes.sleep(1_000);
+  deepEqual((await canary.query(null)).result, ["ring tea", "chime new"]);
 });
 
 scenario("a leader that loses its role no longer reports the timers that it has set aside", async (nodes) => {
