@@ -14,6 +14,7 @@ export interface DiagnosedMember {
   readonly formation: DiagnosedFormation;
   readonly state: GroupState;
   readonly isReady: boolean;
+  readonly isClosed: boolean;
   readonly precedence: { readonly isOutranked: boolean; readonly reason: string | undefined };
   readonly unreachableLeader: { readonly reason: string | undefined };
   status(): MemberStatus;
@@ -34,6 +35,7 @@ export interface DiagnosedNode
     | "isOpen"
     | "isOnline"
     | "isStalled"
+    | "seesQuorum"
     | "seesVoter"
   > {
   readonly driver: Pick<RaftDriver, "isDiskStuck"> & {

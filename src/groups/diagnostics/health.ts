@@ -140,12 +140,16 @@ export class Health {
     return mosaikError("group-offline", text, { details: { state }, hidden: { rejected: [] } });
   }
 
-  /** This member's role, for the simulator's timeline. Undefined once it closes. */
-  get roleText(): string | undefined {
-    const { state, raftNode } = this.#options.member;
-    if (state === "closed") return undefined;
+  /**
+   * This member's role, for the simulator's timeline. Undefined once it closes. It must not read the member's `state`,
+   * because the `OnlineTracker` remembers what it finds, so looking would change the run.
+   */
+  roleText(isOnline: boolean, wasOnline: boolean): string | undefined {
+    const { isClosed, raftNode } = this.#options.member;
+    if (isClosed) return undefined;
     if (raftNode?.leads === true) return `leader in term ${raftNode.term}`;
-    if (state !== "online") return state;
+    if (!wasOnline) return "joining";
+    if (!isOnline) return raftNode?.leader === undefined && raftNode?.seesQuorum !== true ? "no-quorum" : "offline";
     if (this.#options.isObserver) return "observer";
     return raftNode?.role === "voter" ? "follower" : "learner";
   }
