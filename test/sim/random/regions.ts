@@ -9,10 +9,12 @@ const BYTES_PER_MBIT = 125_000;
 /**
  * In one run of three, puts the hosts in two or three regions, with a slow link between each pair. Unlike faults, the links stay until the run ends,
  * so the checks for liveness must pass on them too.
+ *
+ * @returns true if the run has regions
  */
-export function drawRegions({ random: root, links, trace }: Simulation): void {
+export function drawRegions({ random: root, links, trace }: Simulation): boolean {
   const random = root.fork("regions");
-  if (!random.chance(1, 3)) return;
+  if (!random.chance(1, 3)) return false;
   const count = random.between(2, 3);
   const regionOf = (host: string): number => random.fork(`host ${host}`).below(count);
   trace.add("sim", `the hosts are in ${count} regions`);
@@ -23,6 +25,7 @@ export function drawRegions({ random: root, links, trace }: Simulation): void {
     trace.add(fromHost, `reaches ${toHost} in ${speed.delayUs} us, at ${speed.bytesPerSecond} bytes a second`);
     return speed;
   };
+  return true;
 }
 
 /** Both directions have the same delay, but not always the same bandwidth. */

@@ -19,7 +19,7 @@ import {
   type Step,
 } from "./orders.ts";
 import type { Shipments } from "./shipments.ts";
-import { type BankContext, EXPLAINED, isUnknown } from "./teller.ts";
+import { type BankContext, EXPLAINED, isExplained, isUnknown } from "./teller.ts";
 
 /** The concurrent customers of each member in a rush. The first two members have enough conflicts for group commit. */
 const CUSTOMERS = [12, 10, 2];
@@ -95,7 +95,7 @@ export class Shop {
   }
 
   async #outcomeOf(home: Home, request: ShopRequest): Promise<ShopRequest["outcome"]> {
-    const { members, operations, phase } = this.#context;
+    const { members, operations, phase, hasRegions } = this.#context;
     const what = `request ${request.id}`;
     const controller = new AbortController();
     if (this.#random.chance(1, 12))
@@ -110,8 +110,7 @@ export class Shop {
       if (error === DECLINED || (isRejected(error, "check") && request.steps.at(-1)?.result === SOLD_OUT))
         return "observed";
       const isProvoked = controller.signal.aborted && (error === ABANDONED || isUnknown(error));
-      const isExplained = (phase === "faults" || phase === "healed") && MosaikError.is(error, ...EXPLAINED);
-      if (!isProvoked && !isExplained && !isRejected(error, "conflict"))
+      if (!isProvoked && !isExplained(error, { phase, hasRegions }) && !isRejected(error, "conflict"))
         throw new RunViolation("unexplained-failure", `${what} on ${request.node}: ${error}`, error);
       return isUnknown(error) ? "unknown" : "failed";
     }

@@ -49,6 +49,16 @@ export interface BankContext {
   workload: "all" | "none" | "transactions";
   /** Large writes are expensive to simulate, so a run has only a few. */
   largeWritesLeft: number;
+  readonly hasRegions: boolean;
+}
+
+/**
+ * True if the faults or the links explain this error. Logs keep as few as eight entries here, so a member in a far region can fall behind them in a
+ * rush without any fault, and then copies the effects of its own writes.
+ */
+export function isExplained(error: unknown, { phase, hasRegions }: Pick<BankContext, "phase" | "hasRegions">): boolean {
+  if (phase === "faults" || phase === "healed") return MosaikError.is(error, ...EXPLAINED);
+  return hasRegions && MosaikError.is(error, "result-unavailable");
 }
 
 type Ended<T> = { readonly value: T } | { readonly error: unknown };
@@ -306,7 +316,7 @@ export class Teller {
     isExpected: (error: unknown) => boolean = () => false,
     home = this.#home,
   ): Promise<Ended<T>> {
-    const { members, operations, phase } = this.#context;
+    const { members, operations, phase, hasRegions } = this.#context;
     const ending = members.waits.watch(home.node, what, call()).then(
       (value) => ({ value }),
       (error: unknown) => ({ error }),
@@ -318,11 +328,12 @@ export class Teller {
       const { error } = ended;
       if (error instanceof RunViolation) throw error;
       operations[isUnknown(error) ? "unknown" : "notApplied"]++;
-      const isStormy = phase === "faults" || phase === "healed";
-      if (!isExpected(error) && !(isStormy && MosaikError.is(error, ...EXPLAINED))) {
-        const when = isStormy ? "which no fault explains" : "although all is well";
-        throw new RunViolation("unexplained-failure", `${what} on ${home.node.name}: ${error}, ${when}`, error);
-      }
+      if (!isExpected(error) && !isExplained(error, { phase, hasRegions }))
+        throw new RunViolation(
+          "unexplained-failure",
+          `${what} on ${home.node.name} in phase ${phase}: ${error}`,
+          error,
+        );
     }
     return ended;
   }
