@@ -107,8 +107,18 @@ export class Ledger {
     throw new RunViolation("job-ends-once", text);
   }
 
-  /** Checks a member once all queues have drained. @throws RunViolation */
-  evaluate(home: Home, isSerial: (queue: QueueName) => boolean): void {
+  /** The jobs whose `finish` has resolved so far. */
+  get finished(): readonly string[] {
+    return [...this.#finished];
+  }
+
+  /**
+   * Checks a member once all queues have drained.
+   *
+   * @param finished - taken before the member synced, because the schedule keeps running
+   * @throws RunViolation
+   */
+  evaluate(home: Home, finished: readonly string[], isSerial: (queue: QueueName) => boolean): void {
     const finishes = home.group.collection(Finishes);
     for (const [name, count] of finishes) {
       const isTick = name.startsWith("ticks");
@@ -120,7 +130,7 @@ export class Ledger {
       if (isTick && Number(name.split(" ")[1]) % TICK_MS !== 0)
         throw new RunViolation("job-schedule", `${name} is not a scheduled time`);
     }
-    for (const name of this.#finished)
+    for (const name of finished)
       if (!finishes.has(name))
         throw new RunViolation("job-finish-once", `\`finish\` of ${name} resolved, but its write is missing`);
     const jobs = this.#endedJobs(home);

@@ -36,8 +36,8 @@ export class Producers implements Usage {
     await Promise.all(Array.from({ length: count }, () => (choice <= 4 ? this.#push(client) : this.add(client))));
   }
 
-  evaluate(home: Home): void {
-    this.#stage.ledger.evaluate(home, (queue) => this.#stage.handlers.isSerial(queue));
+  evaluate(home: Home, finished: readonly string[]): void {
+    this.#stage.ledger.evaluate(home, finished, (queue) => this.#stage.handlers.isSerial(queue));
   }
 
   async #push(client: Client): Promise<void> {

@@ -121,8 +121,9 @@ class JobsRun {
     await this.#clears("job-schedule", "the schedule has stopped at", () =>
       ledger.lastTickMs > lastTickMs ? [] : [`${lastTickMs}`],
     );
+    const { finished } = ledger;
     await Promise.all(homes.map(({ group }) => group.sync()));
-    for (const home of homes) this.#producers.evaluate(home);
+    for (const home of homes) this.#producers.evaluate(home, finished);
   }
 
   /** Waits until the list is empty. @throws RunViolation */
