@@ -22,6 +22,7 @@ const THINK_MS_MAX = 600_000;
 const NEIGHBOR_VALUE = "x".repeat(MAX_BYTES / 32);
 const LEASE_MS = 600_000;
 const DRAIN_MS = LEASE_MS + 60_000;
+const SET_CLOCKS_EVERY_MS = 60_000;
 
 const Orders = defineList<string>("orders", { maxLength: 4 });
 const Billing = defineQueue<string, void, string>("billing");
@@ -66,6 +67,7 @@ class OutageRun {
     const { members } = this;
     const { context } = members;
     for (const home of await members.form()) this.#startPrograms(home);
+    this.#keepClocksSet();
     await context.simulation.sleep(this.#faultsAtMs);
     await members.sufferFaults(JOB_EPISODES);
     await members.heal();
@@ -77,6 +79,14 @@ class OutageRun {
     await members.reachSamePosition();
     await members.checkEqualStates();
     await closeAll(context);
+  }
+
+  /** Does what NTP would. Otherwise the clocks would drift minutes apart in an hour, and nodes would reject each other's entries. */
+  #keepClocksSet(): void {
+    const { world, nodes } = this.members.context.simulation;
+    const env = world.env("sim");
+    for (const { machine } of nodes) machine.jumpWallClock(env.clock.wallMs() - machine.env.clock.wallMs());
+    env.after(SET_CLOCKS_EVERY_MS, () => this.#keepClocksSet());
   }
 
   #startPrograms(home: Home): void {
