@@ -1,5 +1,6 @@
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
+import { isFull } from "./disk-episodes.ts";
 import type { NodePlan } from "./plan.ts";
 import type { LastActs } from "./scene.ts";
 
@@ -15,6 +16,8 @@ export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "styl
   const random = simulation.random.fork("rollback");
   // A group of two voters can spare no store.
   if (!plan.isDurable || plan.style === "rivals" || !random.chance(1, 4)) return;
+  // A voter needs a retry or two to notice that its disk works again. Until then, the others would let the copy catch up.
+  await expect("all disks accept writes", () => !simulation.nodes.some(isFull));
   const node = cast.loser();
   if (node === undefined || !(node.disk instanceof FileDisk)) return;
   // This crash is not silent. A peer that still has a connection to the former process has not seen the next one.
