@@ -19,7 +19,8 @@ export async function deployWrongMachine(acts: LastActs, builds: Builds): Promis
   const { nodes, trace } = simulation;
   const some = nodes.filter(() => random.chance(1, 2));
   const wrong = some.length === 0 || random.chance(1, 3) ? nodes : some;
-  const machine = random.pick([withOtherName, withOtherCodec])(builds);
+  const makeMachine = random.pick([withOtherName, withOtherCodec]);
+  const machine = makeMachine(builds);
   const restart = async (): Promise<void> => {
     const silent = random.chance(1, 3);
     for (const node of wrong) node.crash({ silent });
@@ -30,7 +31,10 @@ export async function deployWrongMachine(acts: LastActs, builds: Builds): Promis
   };
 
   trace.add("sim", `a wrong deploy reaches ${wrong.map(({ name }) => name).join(", ")}`);
-  simulation.expectedErrors = /but this build has (state machine|codec)/;
+  simulation.expectedErrors =
+    makeMachine === withOtherName
+      ? /but this build has state machine/
+      : /but this build has codec|state machine failed/;
   builds.substitute = (node) => (wrong.includes(node) ? machine : undefined);
   await restart();
   const timeoutMs = random.between(500, 8_000);
@@ -61,7 +65,10 @@ function withOtherName({ release }: Builds): AnyMachine {
   return defineMachine("other-workload", { version: release.version, state, commands, queries });
 }
 
-/** It accepts any command and any snapshot, so that only the recorded codec can stop it. */
+/**
+ * It accepts any command, so that only the recorded codec can stop it in a log. A member without data fails earlier, when it restores a fetched
+ * snapshot, because a class cannot read that of a `defineMachine`.
+ */
 function withOtherCodec({ release }: Builds): AnyMachine {
   return defineStateMachine("workload", {
     version: release.version,
