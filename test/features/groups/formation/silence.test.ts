@@ -80,6 +80,23 @@ scenario(
   },
 );
 
+scenario("a member waits only once if the group that named it meanwhile was abandoned", async (nodes) => {
+  const a = join(await nodes.start("a"));
+  const late = join(await nodes.start("late", { bootstrap: [addressOf(1), addressOf(4)] }));
+  const c = await nodes.start("c");
+  await nodes.sleep(500);
+  // `a` forms the group before it learns that `late` has begun to wait for a stranger, which it cannot ask.
+  nodes.cut(["late"], ["a"]);
+  await nodes.start("stranger", { bootstrap: [], require: { tags: ["other"] } });
+  await nodes.sleep(2_000);
+  join(c);
+  await nodes.until(() => a.voters === 3);
+  nodes.heal();
+  await nodes.sleep(20_000);
+  equal(late.voters, 0);
+  await nodes.within(15_000, late.when.online());
+});
+
 scenario("addresses that keep appearing delay forming by at most 60 s", async (nodes) => {
   await deadHost(nodes);
   let port = 7000;
