@@ -36,12 +36,16 @@ export function isAlive({ node, life, group }: Home): boolean {
   return node.isUp && node.machine.life === life && group.state !== "closed";
 }
 
-/** One use of collections, with the rules that must hold for it. All clients of a run share the object. */
-export interface Usage {
+/** What the clients of a run do. They all share the object. */
+export interface Activity {
   /** Does one operation. @throws RunViolation */
   operate(client: Client): Promise<void>;
   /** Checks what this member shows in this turn. @throws RunViolation */
   look?(client: Client): void;
+}
+
+/** One use of collections, with the rules that must hold for it. */
+export interface Usage extends Activity {
   /** Checks the last state, once no client calls any more and all members are equal. @throws RunViolation */
   evaluate(member: Home): void;
 }
@@ -80,9 +84,9 @@ export class Client {
     return this.#context.isOver || !isAlive(this.home);
   }
 
-  /** @param usages - picks the next operation among these */
-  run(usages: readonly Usage[]): Promise<void> {
-    return this.runProgram(() => this.#operate(usages));
+  /** @param activities - picks the next operation among these */
+  run(activities: readonly Activity[]): Promise<void> {
+    return this.runProgram(() => this.#operate(activities));
   }
 
   /** Runs one program instead of random operations. */
@@ -99,14 +103,14 @@ export class Client {
     }
   }
 
-  async #operate(usages: readonly Usage[]): Promise<void> {
+  async #operate(activities: readonly Activity[]): Promise<void> {
     const { waits } = this.#context;
     await waits.ends(this.home.node, "when.online", this.group.when.online());
     while (!this.isStopping) {
       await this.#think();
       if (this.isStopping) break;
-      await this.random.pick(usages).operate(this);
-      for (const usage of usages) if (isAlive(this.home)) usage.look?.(this);
+      await this.random.pick(activities).operate(this);
+      for (const activity of activities) if (isAlive(this.home)) activity.look?.(this);
     }
   }
 

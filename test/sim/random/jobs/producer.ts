@@ -1,7 +1,7 @@
 import type { JobOptions } from "../../../../src/collections/index.ts";
 import { MosaikError } from "../../../../src/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { type Client, type Home, isAlive, type Usage } from "../collections/client.ts";
+import { type Activity, type Client, type Home, isAlive } from "../collections/client.ts";
 import type { Sent } from "./ledger.ts";
 import { keyOf, listOf, queueOf } from "./queues.ts";
 import type { JobsStage } from "./stage.ts";
@@ -10,7 +10,7 @@ import type { JobsStage } from "./stage.ts";
 const RECENT = 6;
 
 /** Adds, awaits and cancels jobs, and appends to the followed list. */
-export class Producers implements Usage {
+export class Producers implements Activity {
   /** The calls of `run` that have not settled. */
   readonly #waiting = new Map<Sent, Home>();
   readonly #acknowledged: Sent[] = [];
@@ -34,10 +34,6 @@ export class Producers implements Usage {
     // Bursts build up the backlog that limits and order need.
     const count = random.chance(1, 6) ? random.between(2, 6) : 1;
     await Promise.all(Array.from({ length: count }, () => (choice <= 4 ? this.#push(client) : this.add(client))));
-  }
-
-  evaluate(home: Home, finished: readonly string[]): void {
-    this.#stage.ledger.evaluate(home, finished, (queue) => this.#stage.handlers.isSerial(queue));
   }
 
   async #push(client: Client): Promise<void> {

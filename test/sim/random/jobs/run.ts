@@ -105,7 +105,7 @@ class JobsRun {
 
   /** Waits until every job has ended, and checks how. */
   async #drain(): Promise<void> {
-    const { ledger, plan } = this.stage;
+    const { handlers, ledger, plan } = this.stage;
     const { homes } = this.#members;
     const { lastTickMs } = ledger;
     const openJobs = (): readonly string[] =>
@@ -123,7 +123,7 @@ class JobsRun {
     );
     const { finished } = ledger;
     await Promise.all(homes.map(({ group }) => group.sync()));
-    for (const home of homes) this.#producers.evaluate(home, finished);
+    for (const home of homes) ledger.evaluate(home, finished, (queue) => handlers.isSerial(queue));
   }
 
   /** Waits until the list is empty. @throws RunViolation */
