@@ -11,7 +11,7 @@ import { Words, wordsParts } from "./words-kit.ts";
 
 const release = await releaseWith<Build & typeof testing & { defineMachine: typeof defineMachine }>(
   "0.9.0",
-  'export { defineMachine } from "../src/groups/index.ts"; export { checkHistory, recordHistory } from "../src/testing/index.ts";',
+  'export { defineMachine } from "./src/groups/index.ts"; export { checkHistory, recordHistory } from "./src/testing/index.ts";',
 );
 const Released = release.defineMachine("words", wordsParts);
 const code = { ...THIS_CODE, compareEveryMs: 2_000 };

@@ -11,7 +11,7 @@ import { type AppOptions, appsOf, charge, HOUR, KEEP_NO_DONE, type Mosaik, order
 
 const released = await releaseWith<Build & Mosaik & { internalsOf: typeof internalsOf }>(
   "0.9.0",
-  'export { defineMachine } from "../src/groups/index.ts"; export { internalsOf } from "../src/collections/index.ts";',
+  'export { defineMachine } from "./src/groups/index.ts"; export { internalsOf } from "./src/collections/index.ts";',
 );
 const withoutKeys = await releaseOf("0.7.0");
 const OLD = { mosaik: released, node: { create: released.createNode }, onEnd: undefined } as const;

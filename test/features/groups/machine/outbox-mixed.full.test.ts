@@ -7,7 +7,7 @@ import { simulate } from "../../../support/simulate.ts";
 
 const released = await releaseWith<Build & FirstRelease>(
   "0.8.0",
-  'export { defineMachine } from "../src/groups/index.ts";',
+  'export { defineMachine } from "./src/groups/index.ts";',
 );
 
 it("each emitted value becomes one job, in order, through a deploy from 0.8.0, faults and a restore", () =>

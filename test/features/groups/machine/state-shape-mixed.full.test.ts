@@ -6,7 +6,7 @@ import { backUp, deployer, nodesThatLogged, repeat, restoring } from "../../../s
 
 const release = await releaseWith<
   Build & { defineMachine: typeof defineMachine; defineClassMachine: typeof defineClassMachine }
->("0.7.0", 'export { defineClassMachine, defineMachine } from "../src/groups/index.ts";');
+>("0.7.0", 'export { defineClassMachine, defineMachine } from "./src/groups/index.ts";');
 const RELEASED = { create: release.createNode };
 
 type State = { sold: number };

@@ -12,7 +12,7 @@ const { mosaik, createPlainNode, THIS_CODE } = await releaseWith<
   Build & Release & { createPlainNode: Release["createNode"]; THIS_CODE: GroupCode }
 >(
   "0.9.0",
-  'export * as mosaik from "../src/index.ts"; export { createNode as createPlainNode } from "../src/network/index.ts";',
+  'export * as mosaik from "./src/index.ts"; export { createNode as createPlainNode } from "./src/network/index.ts";',
 );
 const released: Release = {
   mosaik,

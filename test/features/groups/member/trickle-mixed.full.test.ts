@@ -6,7 +6,7 @@ import { type Definitions, NAMES, timersOf, WRITES } from "./trickle-kit.ts";
 
 const release = await releaseWith<Build & Pick<Definitions, "defineMachine">>(
   "0.9.0",
-  'export { defineMachine } from "../src/groups/index.ts";',
+  'export { defineMachine } from "./src/groups/index.ts";',
 );
 
 for (const [what, workload] of Object.entries(WRITES)) {

@@ -6,7 +6,7 @@ import { book, bookings, NAMES, reporters, serviceOf } from "../bookings-kit.ts"
 
 const released = await releaseWith<Build & { defineMachine: typeof defineMachine }>(
   "0.7.0",
-  'export { defineMachine } from "../src/groups/index.ts";',
+  'export { defineMachine } from "./src/groups/index.ts";',
 );
 
 scenario(
