@@ -250,13 +250,14 @@ export class FailureWorld {
     const runtime = runtimeOf(machineOf(() => member.throws));
     const snapshot = await loadSnapshot(storage, { env, runtime });
     Object.assign(member, { scope, connections: new Map(), inbox: new Map(), commit: snapshot?.mark.index ?? 0 });
+    const ignore = (): void => {};
     const connections = {
       get all() {
         return [...member.connections.values()];
       },
       get: (of: unknown) => [...member.connections.values()].find((connection) => connection.peer === of),
+      connectToSource: ignore,
     };
-    const ignore = (): void => {};
     const context = {
       env,
       scope,
