@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { SnapshotServer } from "../../../../src/groups/catch-up/snapshot-server.ts";
 import { MemberConnection } from "../../../../src/groups/peers/member-connection.ts";
-import type { Sim } from "../../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../../src/sim/index.ts";
 import { SEEDS } from "../../../support/seeds.ts";
 import { simulate } from "../../../support/simulate.ts";
 import { replacing } from "../../sqlite/member-kit.ts";
@@ -79,13 +79,19 @@ for (const role of ["observer", "learner"] as const)
 
 play("chunks that arrive after a short outage are not requested again", async (sim, traffic) => {
   const { voters, far, join } = await startShelf(sim, 20 * MB, { delayMs: 75, mbitPerSecond: 50 });
+  // Otherwise the offer of another source may overtake the late chunks, and that source is asked for them.
+  const only = voters.find(({ network }) => network.status().groups[0]?.leader !== network.peerId) as SimNode;
+  const others = voters.filter((voter) => voter !== only);
+  await sim.sleep(5_000);
+  sim.cut(far, others);
   const group = join("observer");
   await sim.until(() => traffic.bytes > 10 * MB, { withinMs: 60_000 });
-  sim.cut(voters, far, { oneWay: true });
+  sim.cut(only, far, { oneWay: true });
   await sim.sleep(4_000);
   sim.heal();
+  sim.cut(far, others);
   await group.when.online({ timeoutMs: 30_000 });
-  ok(traffic.bytes < 1.1 * 20 * MB, `${traffic.bytes} bytes arrived`);
+  equal(traffic.repeated, 0);
 });
 
 for (const hasFinished of [true, false])
