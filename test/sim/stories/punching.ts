@@ -194,7 +194,7 @@ story("nodes punch only once their relay offers it", async (sim) => {
 });
 
 for (const moved of ["ada", "bob"] as const) {
-  story(`punched links return within three seconds after ${moved}'s router gets a new address`, async (sim) => {
+  story(`punched links return quickly after ${moved}'s router gets a new address`, async (sim) => {
     const { relay, when, ...nodes } = await startHomes(sim);
     const { ada, bob } = nodes;
     const groups = [ada, bob].map((node) => joinCounter(node, 2));
@@ -212,13 +212,12 @@ for (const moved of ["ada", "bob"] as const) {
       onArrival?.(from, to, length);
     };
     const writing = groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 6_000 }));
-    const returning = sim.meets(() => producer.consumers.length === 1 && pathOf(ada, bob) === "relayed", {
-      withinMs: 3_200,
-    });
-    await sim.until(() => hasReachedRelay, { withinMs: 3_000 });
+    // A follower may send nothing for a second, and probes its relay two checks later.
+    await sim.until(() => hasReachedRelay, { withinMs: 2_000 });
     sim.simulation.breakConnections("reset", nodes[moved], relay);
     sim.move(nodes[moved], "10.0.7.7:7000");
-    await returning;
+    // An idle carrier is closed after three checks, and then the consumer dials again.
+    await sim.meets(() => producer.consumers.length === 1 && pathOf(ada, bob) === "relayed", { withinMs: 2_000 });
     await producer.send(blobOf(1));
     deepEqual(await consumer.receive(), blobOf(1));
     await Promise.all(writing);
