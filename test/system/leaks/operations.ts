@@ -257,8 +257,11 @@ export function secondHandles({ network, group, db }: Service): Operations {
 export function onlyHandles({ network }: Service): Operations {
   const alone = { expect: 1, timeoutMs: LONG_MS };
   return {
-    group: (n) =>
-      useAndClose(network.collections.join(`group ${n}`, alone), (one) => one.collection(Values).set("key", n)),
+    group: async (n) => {
+      await useAndClose(network.collections.join(`group ${n}`, alone), (one) => one.collection(Values).set("key", n));
+      // A node keeps the id of each closed group that is still on its disk, to report it.
+      await network.groups.discard(`group ${n}`, { erase: true });
+    },
     producer: (n) => network.streams.produce(defineStream(`stream ${n}`)).close(),
     consumer: (n) => network.streams.consume(defineStream(`stream ${n}`)).close(),
     topic: (n) => network.topics.open(defineTopic(`topic ${n}`)).close(),
