@@ -7,7 +7,7 @@ import type { Sim, SimNode } from "../../../../src/sim/index.ts";
 import { SEEDS } from "../../../support/seeds.ts";
 import { simulate } from "../../../support/simulate.ts";
 import { replacing } from "../../sqlite/member-kit.ts";
-import { Files, startShelf, type Traffic, timeCopy, withTraffic } from "../copy-kit.ts";
+import { Files, type Shelf, startShelf, type Traffic, timeCopy, withTraffic } from "../copy-kit.ts";
 
 const SLOW = { delayMs: 75, mbitPerSecond: 2 };
 const MB = 1_000_000;
@@ -19,14 +19,19 @@ function play(title: string, scenario: (sim: Sim, traffic: Traffic) => Promise<v
   });
 }
 
-play("one source fills more than half of a link of 100 Mbit/s and 150 ms", async (sim, traffic) => {
-  const { voters, far, join } = await startShelf(sim, 50 * MB, { delayMs: 75, mbitPerSecond: 100 });
-  const only = voters.find(({ network }) => network.status().groups[0]?.leader !== network.peerId);
+/** Cuts `far` off from all voters but one follower. */
+async function leaveOneSource(sim: Sim, { voters, far }: Shelf): Promise<{ only: SimNode; others: SimNode[] }> {
+  const only = voters.find(({ network }) => network.status().groups[0]?.leader !== network.peerId) as SimNode;
+  const others = voters.filter((voter) => voter !== only);
   await sim.sleep(5_000);
-  sim.cut(
-    far,
-    voters.filter((voter) => voter !== only),
-  );
+  sim.cut(far, others);
+  return { only, others };
+}
+
+play("one source fills more than half of a link of 100 Mbit/s and 150 ms", async (sim, traffic) => {
+  const shelf = await startShelf(sim, 50 * MB, { delayMs: 75, mbitPerSecond: 100 });
+  const { far, join } = shelf;
+  await leaveOneSource(sim, shelf);
   const group = join("observer");
   const tookMs = await timeCopy(sim, far, traffic, 50 * MB);
   ok(tookMs < 8_000, `took ${tookMs} ms`);
@@ -78,12 +83,10 @@ for (const role of ["observer", "learner"] as const)
   );
 
 play("chunks that arrive after a short outage are not requested again", async (sim, traffic) => {
-  const { voters, far, join } = await startShelf(sim, 20 * MB, { delayMs: 75, mbitPerSecond: 50 });
+  const shelf = await startShelf(sim, 20 * MB, { delayMs: 75, mbitPerSecond: 50 });
+  const { far, join } = shelf;
   // Otherwise the offer of another source may overtake the late chunks, and that source is asked for them.
-  const only = voters.find(({ network }) => network.status().groups[0]?.leader !== network.peerId) as SimNode;
-  const others = voters.filter((voter) => voter !== only);
-  await sim.sleep(5_000);
-  sim.cut(far, others);
+  const { only, others } = await leaveOneSource(sim, shelf);
   const group = join("observer");
   await sim.until(() => traffic.bytes > 10 * MB, { withinMs: 60_000 });
   sim.cut(only, far, { oneWay: true });
