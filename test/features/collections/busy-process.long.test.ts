@@ -39,8 +39,9 @@ scenario("releases use the reserve when they outnumber the room that writes leav
   const leases = await Promise.all(keys.map((key) => orders.acquire(key)));
   nodes.slownessUs = 400_000;
   const writes = Array.from({ length: WRITES_IN_FLIGHT_MAX }, () => workers.set("busy", ""));
-  // A release that had to wait for room would take a second round trip.
-  await nodes.within(1_300, Promise.all(leases.map((lease) => lease.release())), "the releases");
-  equal(keys.flatMap((key) => orders.holders(key)).length, 0);
+  const releases = leases.map((lease) => lease.release());
   await Promise.all(writes);
+  // A release that had waited for room would be sent only now, and take another round trip.
+  await nodes.within(100, Promise.all(releases), "the releases");
+  equal(keys.flatMap((key) => orders.holders(key)).length, 0);
 });
