@@ -143,6 +143,22 @@ scenario("a write that was overtaken while its process heard nothing fails inste
   deepEqual([await early, counts.get("x")], [["overloaded", "not-applied"], 2]);
 });
 
+scenario("a set in flight stays behind an update at the update's first conflict", async (nodes) => {
+  const groups = await three(nodes);
+  const leader = groups.find((group) => group.isLeader) as CollectionGroup;
+  const counts = (groups.find((group) => !group.isLeader) as CollectionGroup).collection(Counts);
+  await counts.set("x", 0);
+  nodes.slownessUs = 20_000;
+  const seen: unknown[] = [];
+  const addOne = (count = 0): number => {
+    seen.push(count);
+    return count + 1;
+  };
+  const rival = leader.collection(Counts).set("x", 10);
+  await doesNotReject(Promise.all([rival, counts.update("x", addOne), counts.set("x", 100)]));
+  deepEqual([seen, counts.get("x")], [[0, 10], 100]);
+});
+
 scenario("an increment waits for an update that is retried", async (nodes) => {
   const counts = (await nodes.start("ada")).collections.join("g", { expect: 1 }).collection(Counts);
   await counts.set("k", 5);
