@@ -32,7 +32,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
       - { eval_time: 27m, alertname: MosaikGroupStopped, exp_alerts: [] }
 
   - name: three nodes are restarted one by one, a minute each, and no alert fires
@@ -88,7 +88,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: leaders that change all the time
     interval: 1m
@@ -303,7 +303,7 @@ tests:
           - exp_labels: { network: shop, group: orders, instance: b, severity: warning }
             exp_annotations:
               summary: "b cannot write the data of orders to disk"
-              description: "The group stays available while a majority of its voters can write. Free up disk space, and the node will catch up automatically."
+              description: "The group stays available while a majority of its voters can write. Free up disk space without deleting a group's files, and the node will catch up automatically."
       - { eval_time: 10m, alertname: MosaikVoterLagging, exp_alerts: [] }
       - eval_time: 12m
         alertname: MosaikVoterLagging
@@ -335,7 +335,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "Split brain: two groups named orders are accepting commands"
-              description: "Choose the group to keep, then stop all members of the other one, run `mosaik discard` on each, and start them again."
+              description: "Choose the group to keep. The other one's writes will be lost, so back it up first. Then stop all its members, run `mosaik discard` on each, and start them again."
       - { eval_time: 20m, alertname: MosaikMemberBehind, exp_alerts: [] }
       - eval_time: 30m
         alertname: MosaikMemberBehind
@@ -351,7 +351,7 @@ tests:
           - exp_labels: { network: shop, group: carts, severity: warning }
             exp_annotations:
               summary: "The collections of carts use 95% of their memory limit"
-              description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
+              description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all members if they have enough memory."
       - { eval_time: 14m, alertname: MosaikClockOff, exp_alerts: [] }
       - eval_time: 20m
         alertname: MosaikClockOff
@@ -402,7 +402,7 @@ tests:
           - exp_labels: { network: shop, group: ledger, instance: b, severity: warning }
             exp_annotations:
               summary: "Database ledger uses 90% of its disk space on b"
-              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove other files from it, or delete rows."
+              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove files outside `dataDir` from it, or delete rows."
       - { eval_time: 21m, alertname: MosaikDatabaseVolumeFull, exp_alerts: [] }
 
   - name: a ticket of an hour is not renewed for a while, and a short one always is
@@ -435,7 +435,7 @@ tests:
           - exp_labels: { job: production, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: a healthy staging does not hide a stopped production if only `namespace` differs
     interval: 15s
@@ -455,7 +455,7 @@ tests:
           - exp_labels: { job: shop, namespace: production, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: a healthy staging does not hide a stopped production if only `cluster` differs
     interval: 15s
@@ -476,7 +476,7 @@ tests:
               { cluster: production, namespace: shop, job: shop, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: a healthy staging does not hide a stopped production if only staging has these labels
     interval: 15s
@@ -493,7 +493,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: staging neither hides a missing voter of production nor lags behind it
     interval: 1m
@@ -614,7 +614,7 @@ tests:
           - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
             exp_annotations:
               summary: "Failed jobs are piling up in queue mail of orders"
-              description: "Once they fill the queue or the group, `add` fails. Retry or delete them with `mosaik jobs`, or set `keepFailedCount`."
+              description: "Once they fill the queue or the group, `add` fails. If the handler is idempotent, retry those that no `Rejection` has ended: `mosaik jobs retry GROUP/QUEUE --failed --reason error --reason timeout --reason worker-lost --reason group-full`. If you no longer need them, delete them, or set `keepFailedCount`."
       - { eval_time: 8m, alertname: MosaikFailedJobsPileUp, exp_alerts: [] }
       - eval_time: 6m
         alertname: MosaikQueueFull
@@ -622,7 +622,7 @@ tests:
           - exp_labels: { network: shop, group: orders, queue: hooks, severity: warning }
             exp_annotations:
               summary: "Queue hooks of orders is at or near its memory limit"
-              description: "At the limit, it takes no new jobs. Add workers, delete failed jobs, or raise the `maxBytes` of the queue."
+              description: "At the limit, it takes no new jobs. Add workers, delete failed jobs that you will not retry, or raise the `maxBytes` of the queue."
       - { eval_time: 8m, alertname: MosaikQueueFull, exp_alerts: [] }
       - eval_time: 6m
         alertname: MosaikScheduleStopped
@@ -649,7 +649,7 @@ tests:
           - exp_labels: { network: shop, group: orders, instance: a, severity: critical }
             exp_annotations:
               summary: "a replayed the log of orders to a different state"
-              description: "A deploy has changed what stored commands do. Roll it back before the next snapshot. The node's log names the field."
+              description: "A deploy has changed what stored commands do. Roll it back before the next snapshot, then check the results of the commands since the deploy. The node's log names the field."
       - { eval_time: 3m, alertname: MosaikHistoryChanged, exp_alerts: [] }
       - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
       - { eval_time: 1m, alertname: MosaikLeaderWorkStopped, exp_alerts: [] }
@@ -674,7 +674,7 @@ tests:
           - exp_labels: { network: shop, instance: a, severity: warning }
             exp_annotations:
               summary: "a has groups on disk that it has not joined"
-              description: "They are neither repaired nor backed up. Join or discard them. `mosaik status` lists their ids."
+              description: "They are neither repaired nor backed up. Join them, or discard those whose data you no longer need. `mosaik status` lists their ids."
 
   - name: an unused backup, and an outdated observer
     interval: 1m
@@ -736,7 +736,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "The outbox of orders is nearly full"
-              description: "At the limit, all commands fail. Resume the delivery, raise `maxOutboxBytes`, or call `dropMessages`."
+              description: "At the limit, all commands fail. Resume the delivery, or raise `maxOutboxBytes`. As a last resort, `dropMessages` discards a queue's messages, whose jobs then never run or reach `onEnd`."
 
   - name: a failing service, one without a server, and one that restarts
     interval: 1m
@@ -826,7 +826,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: warning }
             exp_annotations:
               summary: "The collections of orders, which has job queues, use 72% of their memory limit"
-              description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."
+              description: "At 75%, `add` fails. Add workers, delete failed jobs that you will not retry, or raise `maxBytes` on all members if they have enough memory."
 
   - name: one member has no quorum while its group serves, and a stopped group does not count
     interval: 1m
