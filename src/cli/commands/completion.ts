@@ -55,9 +55,9 @@ complete -o default -F _mosaik mosaik`;
 
 function zshScript(commands: readonly CliCommand[]): string {
   const rows = commands.map((command) => {
-    const options = Object.entries(optionsOf(command)).map(([name, { value, help }]) =>
+    const options = Object.entries(optionsOf(command)).map(([name, { value, help, multiple }]) =>
       shellQuoted(
-        `--${name}[${help.replace(/[[\]\\]/g, "\\$&")}]${value === undefined ? "" : `:${value.replaceAll(":", "\\:")}:`}`,
+        `${multiple ? "*" : ""}--${name}[${help.replace(/[[\]\\]/g, "\\$&")}]${value === undefined ? "" : `:${value.replaceAll(":", "\\:")}:`}`,
       ),
     );
     if (command.choices !== undefined) options.push(`'1: :(${command.choices.join(" ")})'`);

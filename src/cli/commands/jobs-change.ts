@@ -3,52 +3,30 @@ import { CliFailure, EXIT, failureOf } from "../../terminal/index.ts";
 import type { CliCall } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
+import { countReasons, reasonLines } from "./failure-reasons.ts";
 
 /** The changes that are in flight together. */
 const BATCH_SIZE = 256;
 const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted", unschedule: "removed" } as const;
 
+type Action = keyof typeof PAST;
 type AnyQueue = Queue<unknown, unknown>;
+type ChangeCall = Pick<CliCall, "settings" | "signals" | "output">;
 
-/**
- * @param name - GROUP/QUEUE
- * @param given - the ids, or undefined for all failed jobs
- * @param filter - what `delete` deletes instead, if there are no ids
- */
-export function changeJobs(
-  call: Pick<CliCall, "settings" | "signals" | "output">,
-  action: keyof typeof PAST,
-  name: string,
-  given: readonly string[] | undefined,
-  filter: Parameters<AnyQueue["clear"]>[0] = { state: "failed" },
-): Promise<number> {
-  const { signals, output } = call;
-  return asPeer(call, {}, async (network) => {
-    const { defineQueue } = await import("../../index.ts");
-    const { group, collection = "" } = await openCollections(network, { ...call, arguments: [name] });
-    const { mayBeUsed, keepDoneMs } = await checkUse(call, { group: group.name, collection, kind: "queue" });
-    await group.sync({ signal: signals.asked });
-    // Values are never decoded here, because the application may have a codec.
-    const queue = group.collection(defineQueue<unknown, unknown>(collection, { codec: AS_IS, keepDoneMs }));
-    if (!mayBeUsed && queue.schedules().length === 0 && Object.values(queue.counts).every((count) => count === 0))
-      throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
-    const summaryOf = (count: number): string => `${PAST[action]} ${count} ${nounOf(action)}${count === 1 ? "" : "s"}`;
-    if (action === "delete" && given === undefined) {
-      // Deleting by id would also delete a job that another process has retried meanwhile.
-      const count = await queue.clear({ ...filter, signal: signals.asked });
-      output.print({ changed: count }, summaryOf(count));
-      return EXIT.done;
-    }
-    // Failed jobs are listed latest first, and restart in the order in which they failed.
-    const ids = given === undefined ? Array.from(queue.jobs("failed"), ({ id }) => id).reverse() : [...new Set(given)];
-    const changed = await changeEach(queue, action, ids, signals.asked);
-    // With `--failed`, a job that another process has retried or deleted meanwhile is no error.
-    const unchanged = given === undefined ? [] : ids.filter((id) => !changed.has(id));
-    const summary = summaryOf(changed.size);
-    if (unchanged.length === 0) {
-      output.print({ changed: changed.size }, summary);
-      return EXIT.done;
-    }
+/** @param name - GROUP/QUEUE */
+export function changeJobs(call: ChangeCall, action: Action, name: string, given: readonly string[]): Promise<number> {
+  return withQueue(call, name, async (queue) => {
+    const ids = [...new Set(given)];
+    // This also rejects an invalid id before anything is sent.
+    const known = action === "unschedule" ? ids : ids.filter((id) => queue.get(id) !== undefined);
+    const { changed, failure } = await changeEach(
+      known,
+      async (id) => (await queue[action](id, { signal: call.signals.asked })).result,
+    );
+    if (failure !== undefined) throw interrupted(failure, action, ids.length, { changed: changed.size });
+    const unchanged = ids.filter((id) => !changed.has(id));
+    const summary = `${PAST[action]} ${countOf(action, changed.size)}`;
+    if (unchanged.length === 0) return call.output.print({ changed: changed.size }, summary);
     const states = unchanged.map((id) => ({
       id,
       state: (action === "unschedule" ? undefined : queue.get(id)?.state) ?? null,
@@ -59,35 +37,92 @@ export function changeJobs(
   });
 }
 
-function nounOf(action: keyof typeof PAST): string {
-  return action === "unschedule" ? "schedule" : "job";
+/** Deletes by a filter, because deleting by id would also delete a job that another process has retried meanwhile. */
+export function clearJobs(call: ChangeCall, name: string, filter: Parameters<AnyQueue["clear"]>[0]): Promise<number> {
+  return withQueue(call, name, async (queue) => {
+    const count = await queue.clear({ ...filter, signal: call.signals.asked });
+    call.output.print({ changed: count }, `deleted ${countOf("delete", count)}`);
+  });
 }
 
 /**
- * @returns the ids of the jobs that were changed
- * @throws `CliFailure`, which says how many were changed before
+ * Retries the failed jobs that have one of `reasons`, or all. It selects them in this process's copy of the queue, so
+ * the members' release does not matter.
  */
-async function changeEach(
-  queue: AnyQueue,
-  action: keyof typeof PAST,
-  ids: readonly string[],
-  signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
-  // This also rejects an invalid id before anything is sent.
-  const known = action === "unschedule" ? ids : ids.filter((id) => queue.get(id) !== undefined);
-  const changed = new Set<string>();
+export function retryFailedJobs(
+  call: ChangeCall,
+  name: string,
+  { reasons, isDryRun }: { readonly reasons: readonly string[] | undefined; readonly isDryRun: boolean },
+): Promise<number> {
+  return withQueue(call, name, async (queue) => {
+    // Failed jobs are listed latest first, and restart in the order in which they failed.
+    const failed = Array.from(queue.jobs("failed"), ({ id, failure }) => ({ id, reason: failure?.reason ?? "" }));
+    const selected = failed.filter(({ reason }) => reasons?.includes(reason) ?? true).reverse();
+    const { changed, failure } = await changeEach(isDryRun ? [] : selected, async ({ id, reason }) => {
+      // Another process may have retried it meanwhile, and then it may be cancelled or rejected by now.
+      const job = queue.get(id);
+      if (job?.state !== "failed" || job.failure.reason !== reason) return false;
+      return (await queue.retry(id, { signal: call.signals.asked })).result;
+    });
+    const jobs = isDryRun ? selected : [...changed];
+    const counts = countReasons(jobs.map(({ reason }) => reason));
+    const skipped = failed.length - selected.length;
+    const fields = { changed: changed.size, isDryRun, matched: selected.length, skipped, ...counts };
+    if (failure !== undefined) throw interrupted(failure, "retry", selected.length, fields);
+    const lines = [
+      `${isDryRun ? "would retry" : "retried"} ${countOf("retry", jobs.length)}`,
+      ...reasonLines(counts, isDryRun),
+    ];
+    if (skipped > 0) lines.push(`skipped ${countOf("retry", skipped)} that failed for a different reason`);
+    call.output.print(fields, lines.join("\n"));
+  });
+}
+
+/** @param name - GROUP/QUEUE */
+function withQueue(call: ChangeCall, name: string, use: (queue: AnyQueue) => Promise<void>): Promise<number> {
+  return asPeer(call, {}, async (network) => {
+    const { defineQueue } = await import("../../index.ts");
+    const { group, collection = "" } = await openCollections(network, { ...call, arguments: [name] });
+    const { mayBeUsed, keepDoneMs } = await checkUse(call, { group: group.name, collection, kind: "queue" });
+    await group.sync({ signal: call.signals.asked });
+    // Values are never decoded here, because the application may have a codec.
+    const queue = group.collection(defineQueue<unknown, unknown>(collection, { codec: AS_IS, keepDoneMs }));
+    if (!mayBeUsed && queue.schedules().length === 0 && Object.values(queue.counts).every((count) => count === 0))
+      throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
+    await use(queue);
+    return EXIT.done;
+  });
+}
+
+function countOf(action: Action, count: number): string {
+  return `${count} ${action === "unschedule" ? "schedule" : "job"}${count === 1 ? "" : "s"}`;
+}
+
+/**
+ * Stops after the first batch with a failure.
+ *
+ * @param change - resolves to whether it changed the item
+ */
+async function changeEach<Item>(
+  items: readonly Item[],
+  change: (item: Item) => Promise<boolean>,
+): Promise<{ readonly changed: ReadonlySet<Item>; readonly failure: CliFailure | undefined }> {
+  const changed = new Set<Item>();
   const failures: CliFailure[] = [];
-  const change = async (id: string): Promise<void> => {
+  const tryChange = async (item: Item): Promise<void> => {
     try {
-      if ((await queue[action](id, { signal })).result) changed.add(id);
+      if (await change(item)) changed.add(item);
     } catch (error) {
       failures.push(failureOf(error));
     }
   };
-  for (let at = 0; at < known.length && failures.length === 0; at += BATCH_SIZE)
-    await Promise.all(known.slice(at, at + BATCH_SIZE).map(change));
-  const failure = failures.find(({ exitCode }) => exitCode === EXIT.unknown) ?? failures[0];
-  if (failure === undefined) return changed;
-  const message = `${PAST[action]} ${changed.size} of ${ids.length} ${nounOf(action)}s: ${failure.message}`;
-  throw new CliFailure(failure.exitCode, failure.code, message, { ...failure.fields, changed: changed.size });
+  for (let at = 0; at < items.length && failures.length === 0; at += BATCH_SIZE)
+    await Promise.all(items.slice(at, at + BATCH_SIZE).map(tryChange));
+  return { changed, failure: failures.find(({ exitCode }) => exitCode === EXIT.unknown) ?? failures[0] };
+}
+
+/** Adds to a failure how many jobs were changed before it. */
+function interrupted(failure: CliFailure, action: Action, total: number, fields: { changed: number }): CliFailure {
+  const message = `${PAST[action]} ${fields.changed} of ${countOf(action, total)}: ${failure.message}`;
+  return new CliFailure(failure.exitCode, failure.code, message, { ...failure.fields, ...fields });
 }

@@ -3,7 +3,7 @@ import { wrongUsage } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { durationMs } from "../settings.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
-import { changeJobs } from "./jobs-change.ts";
+import { changeJobs, clearJobs, retryFailedJobs } from "./jobs-change.ts";
 import { listJobs, listSchedules, showJob, stateIn } from "./jobs-read.ts";
 
 const OPTIONS = {
@@ -11,6 +11,13 @@ const OPTIONS = {
   limit: { type: "string", value: "20", help: "rows to print (default: 20; 5 for list without --state)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
+  reason: {
+    type: "string",
+    multiple: true,
+    value: "NAME",
+    help: "retry --failed: only with this reason; may be repeated",
+  },
+  "dry-run": { type: "boolean", help: "retry --failed: only print the counts by reason" },
   "older-than": { type: "string", value: "7d", help: "delete: minimum age, from a job's end if it has ended" },
   weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
@@ -20,7 +27,7 @@ export type JobsOptions = typeof OPTIONS;
 const ACTIONS: Readonly<Record<string, readonly (keyof JobsOptions)[]>> = {
   list: ["state", "limit", "offset", "weak", "typed"],
   show: ["weak", "typed"],
-  retry: ["failed"],
+  retry: ["failed", "reason", "dry-run"],
   cancel: [],
   delete: ["failed", "state", "older-than"],
   schedules: ["limit", "offset", "weak"],
@@ -33,12 +40,10 @@ export const jobs = defineCommand({
   choices: Object.keys(ACTIONS),
   summary: "lists, shows, retries, cancels or deletes jobs",
   details: `
-\`list\` and \`show\` print jobs. \`retry\` runs failed, cancelled or delayed jobs now.
+\`list\` and \`show\` print jobs. \`retry\` runs failed (even rejected), cancelled or delayed jobs now.
 \`cancel\` stops jobs, even running ones, and \`delete\` also removes them. \`schedules\`
 lists schedules, and \`unschedule\` removes them. To write, it first downloads the group's state.
-
-Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
-change was sent but its outcome is unknown.`,
+Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 the outcome is unknown.`,
   example: "mosaik jobs list shop/mail --state failed",
   usesNetwork: true,
   options: OPTIONS,
@@ -78,16 +83,16 @@ change was sent but its outcome is unknown.`,
       if ((id === undefined) === (state === undefined && age === undefined))
         throw wrongUsage("`delete` takes either IDs or `--failed`, `--state` or `--older-than`");
       const filter = { state: stateIn(state), olderThanMs: durationMs("older-than", age) };
-      return changeJobs(call, action, name, id === undefined ? undefined : ids, filter);
+      return id === undefined ? clearJobs(call, name, filter) : changeJobs(call, action, name, ids);
     }
-    if (allowed.includes("failed") && call.values.failed === (id !== undefined))
-      throw wrongUsage(`\`${action}\` takes either IDs or \`--failed\``);
-    if (!allowed.includes("failed") && id === undefined) throw wrongUsage(`\`${action}\` takes at least one ID`);
-    return changeJobs(
-      call,
-      action as "retry" | "cancel" | "delete" | "unschedule",
-      name,
-      id === undefined ? undefined : ids,
-    );
+    if (action === "retry") {
+      const { failed, reason: reasons, "dry-run": isDryRun } = call.values;
+      if (!failed && (reasons !== undefined || isDryRun))
+        throw wrongUsage(`\`--${isDryRun ? "dry-run" : "reason"}\` requires \`--failed\`, instead of IDs`);
+      if (failed === (id !== undefined)) throw wrongUsage("`retry` takes either IDs or `--failed`");
+      if (failed) return retryFailedJobs(call, name, { reasons, isDryRun });
+    }
+    if (id === undefined) throw wrongUsage(`\`${action}\` takes at least one ID`);
+    return changeJobs(call, action as "retry" | "cancel" | "unschedule", name, ids);
   },
 });

@@ -131,7 +131,8 @@ describe("mosaik jobs", () => {
     await coded.add("1", { id: "one", delayMs: 3_600_000 });
     match((await mosaik("jobs", "show", "shop/coded", "one")).stdout, /^value +base64:MQ==$/m);
     const order = Array.from(coded.jobs("failed"), ({ id }) => id).reverse();
-    equal((await mosaik("jobs", "retry", "shop/coded", "--failed")).stdout, "retried 300 jobs\n");
+    const { stdout } = await mosaik("jobs", "retry", "shop/coded", "--failed");
+    equal(stdout, "retried 300 jobs\nJOBS   REJECTED   REASON\n300    no         error\n");
     deepEqual(
       Array.from(coded.jobs("waiting"), ({ id }) => id),
       order,
@@ -225,6 +226,10 @@ describe("mosaik jobs", () => {
       "list shop/mail --limit 0": 2,
       "retry shop/mail": 2,
       "retry shop/mail b --failed": 2,
+      "retry shop/mail b --dry-run": 2,
+      "retry shop/mail b --reason bounced": 2,
+      "delete shop/mail --failed --dry-run": 2,
+      "delete shop/mail --failed --reason error": 2,
       "cancel shop/mail --failed": 2,
       "delete shop/mail none": 1,
       "delete shop/mail": 2,
@@ -235,5 +240,66 @@ describe("mosaik jobs", () => {
     };
     for (const [line, exitCode] of Object.entries(rows))
       equal((await mosaik("jobs", ...line.split(" "))).exitCode, exitCode, line);
+  });
+});
+
+describe("mosaik jobs retry --failed", () => {
+  /** A queue with one failed job for each reason, and without a worker. */
+  async function failedWith(name: string, reasons: readonly string[]): Promise<Queue<string>> {
+    const queue = group.collection(defineQueue<string>(name));
+    await queue.addMany(reasons.map((value) => ({ value })));
+    const errorOf = (reason: string) => (reason === "error" ? new Error("down") : new Rejection(reason));
+    const worker = queue.work(({ value }) => Promise.reject(errorOf(value)), { attempts: 1 });
+    await group.when.matches(() => queue.counts.failed === reasons.length);
+    await worker.close();
+    return queue;
+  }
+  const waitingIn = (queue: Queue<string>) => Array.from(queue.jobs("waiting"), ({ value }) => value);
+
+  it("prints the counts by reason, and changes nothing in a dry run", async () => {
+    const queue = await failedWith("payments", ["card declined", "error", "error"]);
+    const args = ["jobs", "retry", "shop/payments", "--failed"];
+    const counted =
+      "JOBS   REJECTED   REASON\n2      no         error\n1      yes        'card declined'\na `Rejection` had ended 1 of them";
+    const advice = "to skip those, pass --reason error --reason timeout --reason worker-lost --reason group-full";
+    equal((await mosaik(...args, "--dry-run")).stdout, `would retry 3 jobs\n${counted}: ${advice}\n`);
+    deepEqual(await json(...args, "--dry-run"), {
+      version: 1,
+      changed: 0,
+      isDryRun: true,
+      matched: 3,
+      skipped: 0,
+      reasons: [
+        { reason: "error", count: 2, isRejection: false },
+        { reason: "card declined", count: 1, isRejection: true },
+      ],
+      unlisted: 0,
+      rejected: 1,
+    });
+    deepEqual(waitingIn(queue), []);
+    equal((await mosaik(...args)).stdout, `retried 3 jobs\n${counted}\n`);
+    deepEqual(waitingIn(queue), ["card declined", "error", "error"]);
+  });
+
+  it("retries only the jobs that have one of the reasons", async () => {
+    const queue = await failedWith("chosen", ["declined", "error", "a,b", "a"]);
+    const args = ["jobs", "retry", "shop/chosen", "--failed", "--reason"];
+    equal(
+      (await mosaik(...args, "eror")).stdout,
+      "retried 0 jobs\nskipped 4 jobs that failed for a different reason\n",
+    );
+    const { changed, skipped } = await json(...args, "error", "--reason", "a,b");
+    deepEqual([changed, skipped, waitingIn(queue)], [2, 2, ["error", "a,b"]]);
+  });
+
+  it("prints at most 20 reasons, as text", async () => {
+    const odd = "\u001b[2J\nretried 0 jobs";
+    await failedWith("varied", [odd, odd, "__proto__", ...Array.from({ length: 30 }, (_, at) => `order ${at}`)]);
+    const args = ["jobs", "retry", "shop/varied", "--failed", "--dry-run"];
+    const { stdout } = await mosaik(...args);
+    doesNotMatch(stdout, /[^\P{C}\n]|^retried/mu);
+    match(stdout, /REASON\n(\d.*\n){20}and 12 with rarer reasons\na `Rejection` had ended 33 of them/);
+    const { reasons, unlisted } = await json(...args);
+    deepEqual([reasons.length, reasons[0].reason, unlisted], [20, odd, 12]);
   });
 });

@@ -1,0 +1,55 @@
+// The counts by reason that a bulk retry prints.
+import { jsonText, shellWord } from "../../terminal/index.ts";
+import { table } from "./status-text.ts";
+
+/** The reasons of failed jobs that mosaik sets. Any other comes from a `Rejection`. */
+const BUILT_IN_REASONS = ["error", "timeout", "worker-lost", "group-full"];
+/** A `Rejection` may have a different reason for each job. */
+const REASONS_MAX = 20;
+
+export interface ReasonCounts {
+  /** The most frequent reasons, in that order. */
+  readonly reasons: readonly { readonly reason: string; readonly count: number; readonly isRejection: boolean }[];
+  /** The jobs whose reason is too rare to be in `reasons`. */
+  readonly unlisted: number;
+  /** The jobs that a `Rejection` has ended, including unlisted ones. */
+  readonly rejected: number;
+}
+
+/** @param reasons - one for each job */
+export function countReasons(reasons: readonly string[]): ReasonCounts {
+  const counts = new Map<string, number>();
+  for (const reason of reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  const listed = [...counts]
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, REASONS_MAX)
+    .map(([reason, count]) => ({ reason, count, isRejection: isRejection(reason) }));
+  return {
+    reasons: listed,
+    unlisted: listed.reduce((left, { count }) => left - count, reasons.length),
+    rejected: reasons.filter(isRejection).length,
+  };
+}
+
+/** @param isDryRun - whether the operator can still leave out the rejected jobs */
+export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts, isDryRun: boolean): readonly string[] {
+  if (reasons.length === 0) return [];
+  // A reason is quoted as `--reason` needs it, and comes last because it may be long.
+  const rows = reasons.map(({ reason, count, isRejection }) => [
+    String(count),
+    isRejection ? "yes" : "no",
+    shellWord(reason) ?? jsonText(reason),
+  ]);
+  const lines = [table([["JOBS", "REJECTED", "REASON"], ...rows])];
+  if (unlisted > 0) lines.push(`and ${unlisted} with rarer reasons`);
+  if (rejected === 0) return lines;
+  const options = BUILT_IN_REASONS.map((reason) => `--reason ${reason}`).join(" ");
+  return [
+    ...lines,
+    `a \`Rejection\` had ended ${rejected} of them${isDryRun ? `: to skip those, pass ${options}` : ""}`,
+  ];
+}
+
+function isRejection(reason: string): boolean {
+  return !BUILT_IN_REASONS.includes(reason);
+}
