@@ -1,10 +1,11 @@
-import { backoffMs, MosaikError, tryWithin } from "../../env/index.ts";
-import { type AnyMachine, DRAINS_QUEUE, type Group, type GroupInternals } from "../../groups/index.ts";
+import { backoffMs, MosaikError, tryWithin, withTimeout } from "../../env/index.ts";
+import { type AnyMachine, DRAINS_QUEUE, type Group, type GroupInternals, tagOf } from "../../groups/index.ts";
 import type { QueueParts } from "../queue/options.ts";
 import type { Job, JobFailure } from "../queue/types.ts";
 import { Warnings } from "../queue/warnings.ts";
 import { JOB_BACKOFF, type JobRecord } from "../state/queue/index.ts";
 import { textOf } from "../values.ts";
+import { CommandPacer, type PacingResult } from "./command-pacer.ts";
 import { markOf, type ReportProgress, type ReportQueue } from "./report-queue.ts";
 
 /**
@@ -26,10 +27,13 @@ export interface JobReporterOptions extends GroupInternals {
 }
 
 const RETRY_MS = 1_000;
-/** How long a report waits for this member of the state machine's group, before another member gets its turn. */
+/** How long a report waits for the state machine's group or for the pacer, before another member gets its turn. */
 const WAIT_MS = 5_000;
+const EXECUTE_OPTIONS = { timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true } as const;
 /** Only a safety net, because `ReportWatcher` wakes the report. */
 const RECHECK_MS = 86_400_000;
+/** A report that finds too many others waiting behind throws returns after half of its age, up to this time. */
+const CROWDED_OUT_MS_MAX = 60_000;
 const ERROR_CHARACTERS_MAX = 500;
 const DELETED: JobFailure = { reason: "deleted", data: undefined, message: "the job was deleted", stack: undefined };
 
@@ -53,10 +57,12 @@ const REFUSED_BACKOFF = { firstMs: RETRY_MS, maxMs: 10_000 } as const;
 export class JobReporter {
   readonly #options: JobReporterOptions;
   readonly #warnings: Warnings;
+  readonly #pacer: CommandPacer;
 
   constructor(options: JobReporterOptions) {
     this.#options = options;
     this.#warnings = new Warnings(options.env.clock, options.logger);
+    this.#pacer = new CommandPacer(options.env, () => options.queue.group.position);
   }
 
   /** @param stop - aborts when the relay closes */
@@ -73,7 +79,8 @@ export class JobReporter {
     await this.#untilOnline(report, stop);
     const job = queue.job(id);
     if (markOf(job) !== seen) throw report.postpone(0);
-    await this.#send(report, job);
+    const result = await this.#send(report, job, stop);
+    if (result !== "executed") throw report.postpone(result === "aborted" ? RETRY_MS : this.#crowdedOutMs(report));
     if (job === undefined || job.state === "done") return;
     await report.save({ mark: seen, isSent: true });
     return this.#keepForRetry(report, seen);
@@ -92,27 +99,54 @@ export class JobReporter {
     if (!isOnline()) throw report.postpone(RETRY_MS);
   }
 
-  /** @throws the report's postponement */
-  async #send(report: Report, job: JobRecord | undefined): Promise<void> {
+  /** @throws the report's postponement, if `onEnd` or its command fails */
+  async #send(report: Report, job: JobRecord | undefined, stop: AbortSignal): Promise<PacingResult> {
     const { from, queue, onEnd, env } = this.#options;
     const { id, signal } = report;
     const fields = { group: from.name, queue: queue.jobs.name, id };
-    const options = { signal, timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true };
     let command: unknown;
     try {
       command = onEnd(this.#endOf(report));
-      if (command !== undefined) await from.execute(command as never, options);
+      return command === undefined ? "executed" : await this.#executePaced(report, job, command, stop);
     } catch (cause) {
       if (signal.aborted || (command !== undefined && MosaikError.is(cause, ...UNAVAILABLE)))
         throw report.postpone(RETRY_MS);
-      if (command !== undefined && MosaikError.is(cause, "command-rejected"))
-        return this.#warnings.warn({ ...fields, reason: cause.details.reason }, "the command of `onEnd` was rejected");
+      if (command !== undefined && MosaikError.is(cause, "command-rejected")) {
+        this.#warnings.warn({ ...fields, reason: cause.details.reason }, "the command of `onEnd` was rejected");
+        return "executed";
+      }
       this.#warnings.warn({ ...fields, cause }, "`onEnd` or its command has failed, and will be retried");
       const failures = (report.progress?.failures ?? 0) + 1;
       await report.save({ mark: markOf(job), error: errorTextOf(cause), failures });
       const backoff = MosaikError.is(cause, ...REFUSED) ? REFUSED_BACKOFF : JOB_BACKOFF;
       throw report.postpone(backoffMs(failures, backoff, env.random));
     }
+  }
+
+  /** @throws the errors of `execute` */
+  async #executePaced(
+    { id, signal, progress }: Report,
+    job: JobRecord | undefined,
+    command: unknown,
+    stop: AbortSignal,
+  ): Promise<PacingResult> {
+    const { from, queue, env } = this.#options;
+    const paced = {
+      name: tagOf(command) ?? "",
+      position: job?.position ?? 0,
+      isRetry: progress?.failures !== undefined,
+      // The job can be retried or replaced during the wait, and only its latest end is sent.
+      isStale: () => signal.aborted || markOf(queue.job(id)) !== markOf(job),
+      execute: () => from.execute(command as never, { signal, ...EXECUTE_OPTIONS }),
+    };
+    return withTimeout(env, { timeoutMs: WAIT_MS, signal: stop }, (waiting) => this.#pacer.run(paced, waiting));
+  }
+
+  #crowdedOutMs({ id }: Report): number {
+    const { queue, env } = this.#options;
+    const nowMs = env.clock.wallMs();
+    const ageMs = nowMs - (queue.job(id)?.endedAtMs ?? queue.report(id)?.addedAtMs ?? nowMs);
+    return Math.ceil(Math.min(CROWDED_OUT_MS_MAX, Math.max(RETRY_MS, ageMs / 2)));
   }
 
   /** @throws what the queue's `codec` throws */

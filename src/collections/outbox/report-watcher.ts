@@ -3,10 +3,11 @@ import { QueueTask } from "../queue/task.ts";
 import type { QueueTaskHost } from "../queue/task-host.ts";
 import type { CollectionsState, ItemChange } from "../state/index.ts";
 import { type JobRecord, type QueueCollection, type QueueRecord, retryInQueue } from "../state/queue/index.ts";
+import { REPORTS_MAX } from "./command-pacer.ts";
 import { JobReporter, type JobReporterOptions } from "./job-reporter.ts";
 import { markOf, progressOf } from "./report-queue.ts";
 
-const WORKER = { concurrency: 100, attempts: Number.POSITIVE_INFINITY } as const;
+const WORKER = { concurrency: REPORTS_MAX, attempts: Number.POSITIVE_INFINITY } as const;
 /** A worker renews its lease through the log, so it leaves after this long without reports. */
 const IDLE_MS = 30_000;
 const REPORTS_PER_COMMAND_MAX = 100;
