@@ -110,6 +110,8 @@ class Driver:
                 raise RuntimeError("no paper")
             case "reject":
                 raise mosaik.Reject("no-address")
+            case "refuse":
+                raise mosaik.MosaikError("command-unsupported", "upgrade first")
             case "postpone":
                 raise mosaik.Postpone(0)
             case "count":

@@ -69,7 +69,7 @@ class Workers(ServerTest):
                 job.save("refused")
                 raise RuntimeError("cannot report") from MosaikError("command-unsupported", "upgrade first")
 
-        for id, attempts in (("a", 2), ("b", 2), ("once", 1)):
+        for id, attempts in (("a", None), ("b", None), ("once", 1)):
             self.jobs.add(id, id=id, attempts=attempts)
         with self.assertLogs("mosaik") as logs:
             self.start(handle)

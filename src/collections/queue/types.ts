@@ -177,8 +177,9 @@ export type WorkOptions<Value = unknown, Result = unknown> = {
    * How often a job is tried, unless it has its own `attempts`. An attempt counts when it starts, so a job that kills
    * its workers fails too. Default: 5.
    *
-   * Unless it is 1, a handler that throws `machine-failed` or `command-unsupported`, as during a deploy, uses no
-   * attempt for up to an hour.
+   * With the default or `Infinity`, a handler that throws `machine-failed` or `command-unsupported`, as during a deploy,
+   * uses no attempt for up to an hour. If you state a number, such a run uses an attempt, and unless you set
+   * `backoffMs`, the waits grow to span that hour.
    */
   readonly attempts?: number | undefined;
   /**

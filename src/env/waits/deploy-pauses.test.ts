@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { mosaikError } from "../errors.ts";
-import { DeployPauses } from "./deploy-pauses.ts";
+import { DeployPauses, refusalBackoffMs } from "./deploy-pauses.ts";
 
 const MINUTE_MS = 60_000;
 const REFUSAL = mosaikError("command-unsupported", "upgrade first", { details: { members: [] } });
@@ -11,7 +11,7 @@ function worker() {
   const clock = { monotonicUs: () => state.nowMs * 1_000, wallMs: () => state.nowMs };
   const pauses = new DeployPauses(clock, () => state.warnings++);
   const refuse = (idempotencyKey: string, dueAtMs: number): number | undefined =>
-    pauses.nextDelayMs(REFUSAL, { idempotencyKey, dueAtMs, attempt: 1 }, false);
+    pauses.nextDelayMs(REFUSAL, { idempotencyKey, dueAtMs }, undefined);
   /** Refuses a job until it fails, and returns its pauses. */
   function exhaust(key: string, dueAtMs: number): number[] {
     const delays: number[] = [];
@@ -52,4 +52,21 @@ test("a backlog that is too large to remember fails too", () => {
   ok(keys.every((key) => refuse(key, -180 * MINUTE_MS) === 1_000));
   state.nowMs += 10 * MINUTE_MS;
   ok(keys.every((key) => refuse(key, -180 * MINUTE_MS) === undefined));
+});
+
+/** The waits between the attempts of a job that is always refused. */
+function backoffsMs(attempts: number): number[] {
+  return Array.from({ length: attempts - 1 }, (_, index) => refusalBackoffMs(REFUSAL, index + 1, attempts) as number);
+}
+
+test("the waits of a job with a limit grow, and add up to an hour", () => {
+  const seconds = (attempts: number): number[] => backoffsMs(attempts).map((ms) => Math.round(ms / 1_000));
+  deepEqual([2, 3, 5].map(seconds), [[3_600], [59, 3_541], [7, 52, 405, 3_136]]);
+  for (let attempts = 2; attempts <= 12; attempts++)
+    equal(Math.floor(backoffsMs(attempts).reduce((sum, ms) => sum + ms) / 1_000), 3_600);
+});
+
+test("with many attempts, the waits double from a second to an hour, as after other errors", () => {
+  const delays = backoffsMs(2_000);
+  deepEqual([delays.slice(0, 3), delays.at(-1)], [[1_000, 2_000, 4_000], 60 * MINUTE_MS]);
 });

@@ -17,7 +17,6 @@ const CAUSES_MAX = 8;
 interface RefusedJob {
   readonly idempotencyKey: string;
   readonly dueAtMs: number;
-  readonly attempt: number;
 }
 
 /**
@@ -28,6 +27,9 @@ interface RefusedJob {
  * For example, a handler charges a card, and its `execute` throws `machine-failed` until its process is upgraded. The
  * job waits half as long as it has waited so far, and uses no attempt. From an hour after it was due, each try is a
  * failure.
+ *
+ * A job with a limit is never postponed, because the application has capped how often its side effects repeat. See
+ * `refusalBackoffMs`.
  */
 export class DeployPauses {
   readonly #clock: Pick<Clock, "monotonicUs" | "wallMs">;
@@ -42,10 +44,13 @@ export class DeployPauses {
     this.#warn = warn;
   }
 
-  /** How long to postpone the job whose handler has thrown this. Undefined if the attempt fails. */
-  nextDelayMs(thrown: unknown, job: RefusedJob, isLastAttempt: boolean): number | undefined {
-    // With `attempts: 1`, the application has asked that the handler never runs twice.
-    if ((isLastAttempt && job.attempt === 1) || !isDeployRefusal(thrown)) return undefined;
+  /**
+   * How long to postpone the job whose handler has thrown this. Undefined if the attempt fails.
+   *
+   * @param statedAttempts - the `attempts` of the job, or else of its worker. Undefined if neither states any
+   */
+  nextDelayMs(thrown: unknown, job: RefusedJob, statedAttempts: number | undefined): number | undefined {
+    if (isLimit(statedAttempts) || !isDeployRefusal(thrown)) return undefined;
     const nowMs = this.#clock.monotonicUs() / 1_000;
     const waitedMs = nowMs - this.#recordRefusal(job.idempotencyKey, nowMs);
     if (waitedMs >= AFTER_REFUSAL_MS && this.#clock.wallMs() - job.dueAtMs >= AFTER_DUE_MS) return undefined;
@@ -71,6 +76,30 @@ export class DeployPauses {
     if (!jobs.has(key)) jobs.set(key, nowMs);
     return jobs.get(key) as number;
   }
+}
+
+/**
+ * The default wait after a refused attempt of a job with a limit. Undefined for any other failure.
+ *
+ * The waits grow by the factor that makes them add up to an hour, so that the last attempt comes after the deploy. They
+ * at least double, or a job with many attempts would fail sooner than after other errors. They depend only on the
+ * attempt's number, because a deploy replaces the workers.
+ *
+ * For example, a job with `attempts: 3` runs again after a minute, and for the last time after an hour.
+ */
+export function refusalBackoffMs(
+  thrown: unknown,
+  attempt: number,
+  statedAttempts: number | undefined,
+): number | undefined {
+  if (!isLimit(statedAttempts) || attempt >= statedAttempts || !isDeployRefusal(thrown)) return undefined;
+  const factor = Math.max(2, (1 + AFTER_DUE_MS / PAUSE_MS_MIN) ** (1 / (statedAttempts - 1)));
+  return Math.ceil(Math.min(PAUSE_MS_MIN * (factor - 1) * factor ** (attempt - 1), AFTER_DUE_MS));
+}
+
+/** A group stores `Infinity` as the largest safe integer. */
+function isLimit(attempts: number | undefined): attempts is number {
+  return attempts !== undefined && attempts < Number.MAX_SAFE_INTEGER;
 }
 
 /**

@@ -1,4 +1,4 @@
-"""Postpones the jobs whose handlers were refused because of a deploy, by the same rules as a worker in Node.js."""
+"""Delays the jobs whose handlers were refused because of a deploy, by the same rules as a worker in Node.js."""
 
 import math
 import threading
@@ -13,6 +13,8 @@ _AFTER_DUE = 3600
 _AFTER_REFUSAL = 600
 _JOBS_MAX = 16_384
 _CAUSES_MAX = 8
+# A group stores unlimited attempts as this number.
+_UNLIMITED = 2**53 - 1
 
 
 class DeployPauses:
@@ -23,9 +25,9 @@ class DeployPauses:
         self._last_paused = -math.inf
         self._mutex = threading.Lock()
 
-    def next_pause(self, error: BaseException, key: str, due_at: float) -> float | None:
-        """Returns for how many seconds to postpone the job, or None if the attempt fails."""
-        if not _is_deploy_refusal(error):
+    def next_pause(self, error: BaseException, key: str, due_at: float, stated_attempts: int | None) -> float | None:
+        """Returns for how many seconds to postpone the job, or None if the attempt fails, as it does with a limit."""
+        if (stated_attempts or _UNLIMITED) < _UNLIMITED or not _is_deploy_refusal(error):
             return None
         with self._mutex:
             now = monotonic()
@@ -47,6 +49,18 @@ class DeployPauses:
                 break
             del self._since[oldest]
         return self._since.setdefault(key, now)
+
+
+def refusal_backoff(error: BaseException, attempt: int, stated_attempts: int | None) -> float | None:
+    """Returns the seconds to wait after a refused attempt of a job with a limit, or None for any other failure.
+
+    The waits add up to an hour, but at least double, or a job with many attempts would fail sooner than usual.
+    """
+    if stated_attempts is None or not attempt < stated_attempts < _UNLIMITED or not _is_deploy_refusal(error):
+        return None
+    factor = max(2.0, math.pow(1 + _AFTER_DUE, 1 / (stated_attempts - 1)))
+    # Twelve doublings exceed the hour, and a thousand would overflow.
+    return min((factor - 1) * factor ** min(attempt - 1, 12), _AFTER_DUE)
 
 
 def _is_deploy_refusal(error: BaseException | None) -> bool:

@@ -83,7 +83,7 @@ class Queue(Collection, Generic[V]):
         handler: Callable[[Job[V]], object],
         *,
         concurrency: int = 1,
-        attempts: int = 5,
+        attempts: int | None = None,
         lease: float = 15,
         grace: float = 25,
         attempt_timeout: float | None = None,
@@ -92,5 +92,6 @@ class Queue(Collection, Generic[V]):
 
         The group reassigns the jobs after `lease` seconds without contact. At shutdown, jobs get `grace` seconds.
         An attempt fails after `attempt_timeout` seconds. Each handler gets a copy of the caller's context variables.
+        `attempts` defaults to 5. A run that a deploy refuses uses one only if the job or the worker states `attempts`.
         """
         return Worker(self._connection, self.name, handler, concurrency, attempts, lease, grace, attempt_timeout)

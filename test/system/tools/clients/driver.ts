@@ -21,8 +21,8 @@ export interface WorkSettings {
   readonly attemptTimeoutMs?: number;
 }
 
-/** `count` increments the key together with the job's result, and `unencodable` returns a function. */
-export type Ending = "return" | "count" | "throw" | "reject" | "postpone" | "unencodable";
+/** `count` increments the key together with the job's result, `refuse` throws as in a deploy, and `unencodable` returns a function. */
+export type Ending = "return" | "count" | "throw" | "reject" | "refuse" | "postpone" | "unencodable";
 
 /** The shortest lease that a gateway accepts. All locks and workers use it. */
 export const LEASE_MS = 5_000;

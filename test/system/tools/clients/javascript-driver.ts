@@ -1,7 +1,7 @@
 import { connect, MosaikError, Rejection } from "../../../../src/client/node/index.ts";
 import type { RemoteJob } from "../../../../src/client/types.ts";
 import type { Lease } from "../../../../src/collections/index.ts";
-import type { Handle } from "../../../../src/env/index.ts";
+import { type Handle, mosaikError } from "../../../../src/env/index.ts";
 import { defineLocks, defineMap, defineQueue } from "../../../../src/index.ts";
 import { type Driver, type Ending, type Failed, LEASE_MS, type Settings } from "./driver.ts";
 
@@ -80,6 +80,7 @@ function workerCalls(client: ReturnType<typeof connect>, key: string, queue: str
     const how = await run.ending.promise;
     if (how === "throw") throw new Error("no paper");
     if (how === "reject") throw new Rejection("no-address");
+    if (how === "refuse") throw mosaikError("command-unsupported", "upgrade first", { details: { members: [] } });
     if (how === "postpone") throw job.postpone(0);
     if (how === "count") return job.finish((on) => void on(stock).increment(key));
     return how === "return" ? "sent" : handle;

@@ -18,6 +18,13 @@ async function jobOnceIt({ jobs, until }: Setup, state: "done" | "failed") {
   return job;
 }
 
+async function refuseTwice(setup: Setup, client: Driver): Promise<void> {
+  await client.end(0, "refuse");
+  equal((await client.started(1)).attempt, 2);
+  await client.end(1, "refuse");
+  match(`${(await jobOnceIt(setup, "failed")).failure?.message}`, /upgrade first/);
+}
+
 /** Waits for three more `take` calls, which would bring any job that may start. They are shortened, so that no lease passes meanwhile. */
 async function untilPolled({ proxy, until }: Setup): Promise<void> {
   let takes = 0;
@@ -96,6 +103,35 @@ const others: Scenarios = {
     await client.end(0, "postpone");
     equal((await client.started(1)).attempt, 1);
   },
+  async "a refused run uses none of the default attempts"(setup) {
+    const client = await startJob(setup);
+    await client.end(0, "refuse");
+    equal((await client.started(1)).attempt, 1);
+  },
+  async "a refused run uses an attempt that the worker states, and the job's `backoffMs` applies"(setup) {
+    await refuseTwice(setup, await startJob(setup, { attempts: 2 }));
+  },
+  async "a refused run uses an attempt that the job states"(setup) {
+    await setup.jobs.add("tea", { id: "a", attempts: 2, backoffMs: 0 });
+    await setup.client.work({});
+    await refuseTwice(setup, setup.client);
+  },
+  async "without `backoffMs`, the waits after refused runs span an hour"({ client, jobs, proxy, until }) {
+    const delaysMs: number[] = [];
+    proxy.rule = (forward, body) => {
+      const delayMs = /"delayMs":(\d+)/.exec(body)?.[1];
+      if (delayMs !== undefined && !delaysMs.includes(Number(delayMs))) delaysMs.push(Number(delayMs));
+      return forward(body.replace(/"delayMs":\d+/, '"delayMs":0'));
+    };
+    await jobs.add("tea", { id: "a", attempts: 3 });
+    await client.work({ attempts: 10 });
+    for (const run of [0, 1, 2]) await client.end(run, "refuse");
+    await until(async () => (await jobs.get("a"))?.state === "failed");
+    deepEqual(
+      delaysMs.map((ms) => Math.round(ms / 1_000)),
+      [59, 3_541],
+    );
+  },
   async "a timeout uses an attempt, and is the reason of the failure"(setup) {
     await startJob(setup, { attempts: 1, attemptTimeoutMs: 300 });
     equal((await jobOnceIt(setup, "failed")).failure?.reason, "timeout");
@@ -158,6 +194,15 @@ const others: Scenarios = {
     const client = await startJob(setup);
     await client.end(0, "postpone");
     equal((await client.started(1)).attempt, 1);
+  },
+  async "the worker's `attempts` is a limit through a gateway that does not send `attemptsMax`"(setup) {
+    setup.proxy.rule = async (forward) => {
+      const reply = await forward();
+      return { ...reply, body: reply.body.replace(/,"attemptsMax":\d+/, "") };
+    };
+    await setup.jobs.add("tea", { id: "a", attempts: 2, backoffMs: 0 });
+    await setup.client.work({ attempts: 2 });
+    await refuseTwice(setup, setup.client);
   },
   async "a worker stops if its token is wrong"({ connect }) {
     const client = connect({ token: "a-token-that-is-wrong" });
