@@ -1,13 +1,13 @@
-import { MosaikError, Scope, Throttle, whenAborted } from "../../env/index.ts";
-import type { MemberOptions } from "../driver/member-context.ts";
-import { resultOf } from "../driver/pending-call.ts";
-import { addedNameOf } from "../machine/added-commands.ts";
-import { firingCommand, STALE_TIMER } from "../machine/timer-firing.ts";
-import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
-import type { GroupMember } from "../member/group-member.ts";
-import { ClientCalls } from "./client-calls.ts";
+import { MosaikError, Scope, Throttle, whenAborted } from "../../../env/index.ts";
+import type { MemberOptions } from "../../driver/member-context.ts";
+import { resultOf } from "../../driver/pending-call.ts";
+import { addedNameOf } from "../../machine/added-commands.ts";
+import { firingCommand, STALE_TIMER } from "../../machine/timer-firing.ts";
+import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
+import type { GroupMember } from "../../member/group-member.ts";
+import { ClientCalls } from "../client-calls.ts";
+import type { GroupInternals } from "../group-internals.ts";
 import { FailedTimers } from "./failed-timers.ts";
-import type { GroupInternals } from "./group-internals.ts";
 import { DELAYED_AFTER_MS, UnsupportedTimers } from "./unsupported-timers.ts";
 
 /** The timers that are in flight at once. Other commands get their turn between two rounds. */
