@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { SeededRandom } from "../../env/index.ts";
 import { decodeMessages } from "./outbox-codec.ts";
@@ -46,4 +46,18 @@ it("a capture of many timers is whole, and later changes do not affect it", () =
   timers.cancel("t1");
   timers.set({ id: "t2", atMs: 8, position: 3_000 });
   deepEqual(plain(restored(capture).values()), expected);
+});
+
+it("reusing an id deletes no key of a large `Map`, which would take time in proportion to its size", (test) => {
+  const timers = new MachineTimers();
+  for (let position = 0; position < 5_000; position++) timers.set({ id: `t${position}`, atMs: 7, position });
+  const { mock } = test.mock.method(Map.prototype, "delete");
+  for (let position = 5_000; position < 10_000; position++) {
+    timers.set({ id: "idle", atMs: 8, position });
+    if (position % 2 === 0) timers.cancel("idle");
+  }
+  equal(mock.callCount(), 0);
+  // The ids of timers that are gone do not pile up.
+  for (let position = 0; position < 5_000; position++) timers.cancel(`t${position}`);
+  ok(mock.callCount() >= 4_900, `${mock.callCount()} ids were forgotten`);
 });

@@ -5,7 +5,29 @@ export class SkippedTimers<Entry extends { readonly timer: PendingTimer }> {
   readonly #byId = new Map<string, Entry>();
   #timers: MachineTimers | undefined;
 
+  get isEmpty(): boolean {
+    return this.#byId.size === 0;
+  }
+
+  /** The oldest that are still set. */
+  first(countMax: number): PendingTimer[] {
+    const first: PendingTimer[] = [];
+    for (const { timer } of this.#byId.values()) {
+      if (first.length === countMax) break;
+      if (this.#timers?.has(timer) === true) first.push(timer);
+      else this.#byId.delete(timer.id);
+    }
+    return first;
+  }
+
+  /** Forgets a timer, which stays skipped. */
+  delete(timer: PendingTimer): void {
+    if (this.#byId.get(timer.id)?.timer === timer) this.#byId.delete(timer.id);
+  }
+
   add(entry: Entry): void {
+    // A timer that replaces one with its id goes to the end.
+    this.#byId.delete(entry.timer.id);
     this.#byId.set(entry.timer.id, entry);
     this.#timers?.skip(entry.timer);
   }
@@ -30,6 +52,7 @@ export class SkippedTimers<Entry extends { readonly timer: PendingTimer }> {
 
   /** Makes all of them due again. */
   resume(): void {
+    if (this.isEmpty) return;
     for (const { timer } of this.#byId.values()) this.#timers?.resume(timer);
     this.#byId.clear();
   }

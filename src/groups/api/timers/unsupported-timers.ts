@@ -1,9 +1,7 @@
 import type { GroupProblems } from "../../../env/index.ts";
 import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
 import { SkippedTimers } from "./skipped-timers.ts";
-
-/** Shorter delays are normal during a deploy or an election. */
-export const DELAYED_AFTER_MS = 10_000;
+import { DELAYED_AFTER_MS } from "./timer-delays.ts";
 
 type Waiting = SkippedTimers<{ readonly timer: PendingTimer; readonly sinceMs: number }>;
 
@@ -35,7 +33,7 @@ export class UnsupportedTimers {
     waiting.add({ timer, sinceMs: nowMs });
   }
 
-  /** Called between rounds. Resumes the timers of the commands that need not wait any longer, and reports the others. */
+  /** Resumes the timers of the commands that need not wait any longer, and reports the others. */
   check(timers: MachineTimers, nowMs: number, mustWait: (command: string) => boolean): void {
     for (const [command, waiting] of this.#byCommand) {
       const oldest = waiting.follow(timers);
