@@ -103,7 +103,10 @@ export function warnOfForgottenBackups({ workers, dataDir, logger }: CheckedOpti
     if (backupMs === undefined || !isLongAgo(Math.max(backupMs, usedMs), folders)) continue;
     const path = join(dataDir, `worker-${number}`, RESTORE_FOLDER);
     const text = `the backup in ${path} is older than the data in use, so no worker prefers its folder`;
-    logger.warn({ path }, `${text}: delete it, or run \`mosaik restore\` again`);
+    logger.warn(
+      { path },
+      `${text}: delete it, or run \`mosaik restore\` again, which loses the writes since that backup`,
+    );
   }
 }
 
@@ -152,7 +155,7 @@ function checkLayout(dataDir: string, workers: number | undefined, folders: read
   if (workers === undefined && !isSingle && used !== undefined)
     throw badOption("dataDir", `${dataDir} has one folder per worker: set \`workers\`, or use one, such as ${used}`);
   if (workers !== undefined && used === undefined && !isSingle && backupTimeIn(dataDir) !== undefined) {
-    const fix = `delete ${join(dataDir, RESTORE_FOLDER)}, and run \`mosaik restore\` again with \`--data-dir ${join(dataDir, "worker-0")}\``;
+    const fix = `if you still have the original backup, delete ${join(dataDir, RESTORE_FOLDER)}, and run \`mosaik restore\` again with \`--data-dir ${join(dataDir, "worker-0")}\``;
     throw badOption("dataDir", `has a backup that no worker would restore: ${fix}`);
   }
   if (workers === undefined || !isSingle) return;

@@ -87,6 +87,6 @@ export async function checkRoomFor(
   if (found?.hasBegun !== true && !(await hasBegun(files, dataDir, id))) return;
   const text = `group \`${group}\` already exists in ${dataDir}, and a restore never overwrites a group`;
   const fix =
-    "check the file by restoring it into an empty directory, then stop all the group's nodes, and run `mosaik discard` for this group on each of them";
+    "check the file by restoring it into an empty directory, then stop all the group's nodes, and run `mosaik discard` for this group on each of them. The restore loses all writes since the backup";
   throw new OperatorError("group-exists", `${text}: ${fix}`);
 }

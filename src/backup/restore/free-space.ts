@@ -13,7 +13,7 @@ export async function findShortage(dataDir: string, bytes: number): Promise<CliF
   const needed = bytes + RESERVE_BYTES;
   if (free === undefined || free >= needed) return undefined;
   const text = `the restore needs another ${Math.ceil(needed / MIB)} MiB in ${dataDir}, but only ${Math.floor(free / MIB)} MiB are free`;
-  const fix = `enlarge the volume, or delete what you no longer need in ${join(dataDir, "aside")} and ${join(dataDir, "restore")}`;
+  const fix = `enlarge the volume, or delete what you no longer need in ${join(dataDir, "aside")} and ${join(dataDir, "restore")}, which may hold the only copy of earlier data`;
   return new CliFailure(EXIT.no, "storage-full", `${text}: ${fix}`);
 }
 

@@ -46,6 +46,8 @@ export function warnOfMissingWrites(output: Output, subject: string, entriesLeft
   }
   const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
   output.note(`mosaik: ${subject} leaves out ${entries}, which may hold acknowledged writes.`);
-  output.note("To include them, back up again. If the quorum is lost, first restore it or run `mosaik recover`.");
+  output.note(
+    "To include them, back up again. If the quorum is lost, first start the missing voters, or run `mosaik recover` if they are permanently lost.",
+  );
   output.note("If a command blocks the database, see the problem `database-behind`.");
 }

@@ -37,6 +37,8 @@ export class UnjoinedWarning {
     const covered = new Set<string>(names.map((name) => idOfName(UniqueId.from(network), name)));
     const ids = unjoinedStores.filter((id) => !covered.has(id));
     if (ids.every((id) => known.has(id))) return;
-    this.#output.note(`mosaik: ${unjoinedStoresText(ids)}: join them, discard them, or name them in \`--except\``);
+    this.#output.note(
+      `mosaik: ${unjoinedStoresText(ids)}: join them, or if you do not need their data, discard them or name them in \`--except\``,
+    );
   }
 }

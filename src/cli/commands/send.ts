@@ -103,7 +103,7 @@ async function sendAll(
 }
 
 function stalled(count: number): CliFailure {
-  const message = `a consumer stopped reading after at most ${count} values: raise \`--timeout\``;
+  const message = `a consumer stopped reading after at most ${count} values: raise \`--timeout\`, and note that it gets those values twice if you send them again`;
   return new CliFailure(EXIT.unknown, "timeout", message);
 }
 

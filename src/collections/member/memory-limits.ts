@@ -161,7 +161,7 @@ export class MemoryLimits {
     problems.begin(
       "group-full",
       "",
-      `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node${largest}`,
+      `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node if it has enough memory${largest}`,
     );
   }
 

@@ -18,7 +18,7 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
   const init = { outcome: "not-applied", hidden: { rejected } } as const;
   switch (reason as Refusal) {
     case "full": {
-      const text = `the write would exceed the group's memory limit of ${data} bytes: delete some data, or raise \`maxBytes\` on all members`;
+      const text = `the write would exceed the group's memory limit of ${data} bytes: delete some data, or raise \`maxBytes\` on all members if they have enough memory`;
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
     case "reserved": {
@@ -59,7 +59,7 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
 }
 
 function backlogText({ name, bytesMax, of }: FullBacklog): string {
-  const fix = "wait for the workers, delete failed jobs, or raise";
+  const fix = "wait for the workers, delete failed jobs that you will not retry, or raise";
   if (of === "queue") return `the job would fill \`${name}\` beyond ${bytesMax} bytes: ${fix} the queue's \`maxBytes\``;
   const limit = `would fill the group beyond ${bytesMax} bytes, and backlogs leave the rest of \`maxBytes\` free`;
   if (of === "group") return `a job for \`${name}\` ${limit}: ${fix} \`maxBytes\` on all members`;

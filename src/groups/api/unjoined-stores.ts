@@ -122,7 +122,7 @@ export class UnjoinedStores {
     directory.advertiseUnjoinedStores(ids);
     const reported = ids.filter((group) => this.#stores.get(group) === "reported");
     if (reported.length === 0) return problems.end("unjoined-stores", "");
-    const text = `${unjoinedStoresText(reported)}: join them, or remove them with \`network.groups.discard\``;
+    const text = `${unjoinedStoresText(reported)}: join them, or remove them with \`network.groups.discard\` if you no longer need their data`;
     problems.begin("unjoined-stores", "", text, { quietMs: DEPLOY_QUIET_MS, isLoggedOnce: true });
   }
 }

@@ -100,12 +100,15 @@ export class FileProblems {
   }
 
   #blockedText(blocker: string): string {
-    const fix = "if it never ends, run `mosaik backup`, which leaves it out, and restore that backup";
+    const fix =
+      "if it never ends, run `mosaik backup`, which leaves out that command and all later writes, and restore that backup";
     return `database \`${this.#options.group}\` is blocked on this node, because ${blocker}: ${fix}`;
   }
 
   #damageText(damage: string): string {
-    const lastResort = this.#file?.hasSurplus ? "run `recover` with `force` on one member" : "restore a backup";
+    const lastResort = this.#file?.hasSurplus
+      ? "run `recover` with `force` on exactly one member"
+      : "restore a backup, which loses the writes since then";
     const fix = `the node copies the file from another member; if none has a sound file, ${lastResort}`;
     return `this node cannot serve database \`${this.#options.group}\`, because ${damage}: ${fix}`;
   }

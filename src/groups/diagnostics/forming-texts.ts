@@ -23,7 +23,7 @@ export function awaitsAnswersText(group: string, silent: readonly string[], aski
 
 export function peerLostStoreText(group: string, peers: readonly string[]): string {
   const text = `this node forms no empty group \`${group}\`, because ${listOf(peers)} has lost its store: see that node's problems`;
-  return `${text}. If that node will not return, restore a backup, or restart this node to start empty`;
+  return `${text}. If that node will not return, restore a backup, or restart this node to start empty, without the group's data`;
 }
 
 export function neverFormsText(group: string, silent: readonly string[], hasBackup: boolean): string {
@@ -45,7 +45,8 @@ export function storeLostText(group: string, mark: string | undefined, database:
 export function lostWithoutQuorumText(group: string, database: string | undefined): string {
   const cause = `this node's store of group \`${group}\` was damaged, and the members that still have the group have no leader: start the missing voters`;
   const newer = database === undefined ? "" : `, and ${database} may have more, so copy that file first`;
-  const restore = "stop all nodes and observers, run `mosaik discard` on each, and then `mosaik restore` on one";
+  const restore =
+    "stop all nodes and observers, run `mosaik discard` on each, and then `mosaik restore` on one, which loses the writes since the backup";
   return `${cause}. Otherwise a recovery keeps only the survivor's writes${newer}. To restore instead, ${restore}`;
 }
 

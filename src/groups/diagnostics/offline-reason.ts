@@ -60,22 +60,22 @@ export interface OfflineReason {
   readonly isCatchingUp?: boolean;
 }
 
-/** The steps that drop an incarnation of a group. */
+/** The steps that drop an incarnation of a group. For one in memory, stopping the members destroys the only copy. */
 export const HOW_TO_DISCARD =
-  "stop all its members, run `mosaik discard` on each one that has a data directory, and start them again";
+  "stop all its members, run `mosaik discard` on each one that has a data directory, and start them again. That loses its writes, so first back it up or copy what you need";
 
 const NEVER_FORMING = ". Members whose `formation` forbids them to form the group do not count";
 const UNANSWERED =
   "has not answered: it may be overloaded or unreachable, or waiting for a write that no majority can store";
 const LEADERLESS = "has no leader that serves: if this persists, check the problems of its voters";
 const FIX_IN_MEMORY =
-  "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover`";
+  "they were in-memory, so a restart does not bring them back: if they have exited, keep the other members running, and run `mosaik recover`, which loses the writes that only the exited ones had";
 /** An unreachable voter may be running behind a partition or with an empty disk, where a restart does not help. */
 const FIX_ON_DISK =
-  "start those that are down, scaling up if need be, and check the network to those that are running. If they or their disks are permanently lost, run `mosaik recover`";
+  "start those that are down, scaling up if need be, and check the network to those that are running. If they or their disks are permanently lost, run `mosaik recover` on exactly one node, which loses the writes that only they had";
 const DISCARD_EVERYWHERE = "stop all nodes, run `mosaik discard` for this group on each";
 const FIX_BLOCKED_RESTORE = `a node still has the old group, so the backup was not restored: ${DISCARD_EVERYWHERE}, and run \`mosaik restore\` again`;
-const FIX_WITHOUT_STORES = `voters have restarted without their data. If you discarded it, a node still has the old group: ${DISCARD_EVERYWHERE}, and repeat any \`mosaik restore\`. If it was lost, run \`mosaik recover\``;
+const FIX_WITHOUT_STORES = `voters have restarted without their data. If you discarded it, a node still has the old group: ${DISCARD_EVERYWHERE}, and repeat any \`mosaik restore\`. If it was lost, run \`mosaik recover\` on exactly one node, which loses the writes that only those voters had`;
 
 /** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline(view: OfflineView): OfflineReason {

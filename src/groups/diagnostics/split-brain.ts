@@ -60,7 +60,7 @@ export class SplitBrain {
         .map(({ peer }) => UniqueId.short(peer));
       logger.error(
         { group, ours: member.raftNode?.incarnation, theirs, peers: peers.slice(0, RIVALS_MAX) },
-        "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`",
+        "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`, which loses its writes, so back it up first",
       );
     }
   }

@@ -15,7 +15,7 @@ const CHECK_EVERY_MS = 5_000;
  */
 const SAME_RESTORE_MS = 3_600_000;
 const RESTORE_AGAIN =
-  "to restore it, check the file in an empty directory, stop all nodes, run `mosaik discard` for this group on each, and run `mosaik restore`";
+  "to restore it, which loses the running group's writes, check the file in an empty directory, stop all nodes, run `mosaik discard` for this group on each, and run `mosaik restore`";
 
 /** What the group is waiting for while this node has a pending backup. */
 export interface WaitingReason {

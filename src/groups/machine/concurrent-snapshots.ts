@@ -9,11 +9,15 @@ export interface SnapshotOption {
    *
    * - With a plain state, keep the records in `Map`s, and keep no reference to them outside the state. Do not use
    *   `Map.prototype.get.call`.
-   * - With a class or a custom `snapshot`, that function must capture the whole state before it returns, so it cannot
-   *   be a generator.
+   * - With a class or a custom `snapshot`, that function must return a copy that later commands do not change, or
+   *   they apply twice after a restart. So copy each record that commands change in place. It cannot be a generator.
    */
   readonly concurrentSnapshots?: boolean | undefined;
 }
+
+/** Follows each recommendation of the option, because a mistake stores a wrong snapshot without any error. */
+export const CONCURRENT_SNAPSHOTS_CONDITION =
+  "With that option, a class's or custom `snapshot` must return a copy that later commands do not change, and commands must keep no reference to a record outside the state. Otherwise snapshots are wrong, so test it with `checkMachine` first";
 
 /** A state as it was at one moment, which can be read while commands change the live one. */
 export interface CapturedState {
@@ -36,7 +40,7 @@ export function checkConcurrentSnapshots({ concurrentSnapshots = false }: Snapsh
   if (!concurrentSnapshots) return false;
   if (snapshot === false) throw badOption("concurrentSnapshots", "requires a state machine with snapshots");
   if (!types.isGeneratorFunction(snapshot)) return true;
-  const fix = "copy what you need in a plain function, and return an iterator over that copy";
+  const fix = "in a plain function, return a copy that later commands do not change, and test it with `checkMachine`";
   throw badOption(
     "snapshot",
     `cannot be a generator with \`concurrentSnapshots\`, because it would see later commands: ${fix}`,

@@ -16,7 +16,7 @@ const FOLLOWER_WAIT_MS = 2_000;
 const MESSAGES: Readonly<Record<CompactionFailure, string>> = {
   "no-snapshot": "the log cannot be compacted, because the state machine has no `snapshot` and `restore`",
   "history-changed":
-    "this member reports `history-changed`, and compacting would make the changed state permanent: roll back, or pass `force: true`",
+    "this member reports `history-changed`, and compacting would make the changed state permanent: roll back, or pass `force: true` if the changed state is correct",
   "snapshot-failed": "the log was not compacted, because the snapshot failed: see this error's `cause`",
   timeout: "the compaction did not finish before the deadline: call it again with a higher `timeoutMs`",
 };

@@ -54,7 +54,7 @@ export class CommandsInDoubt {
     if (this.kept.push(command) > KEPT_MAX) this.kept.shift();
     const message =
       `command \`${command.name}\` threw after a crash and has no effect, but an earlier build may have acknowledged it; ` +
-      "see `commandsInDoubt` in `network.inspect()`, and send it again if it is needed";
+      "see `commandsInDoubt` in `network.inspect()`, and send it again from one node if it is needed and its caller has not retried it";
     this.#context.problems.begin("command-in-doubt", command.name, message, { lastsMs: PROBLEM_LASTS_MS });
   }
 

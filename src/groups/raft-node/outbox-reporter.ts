@@ -99,11 +99,15 @@ export function outboxFull(
   rejected: readonly unknown[],
 ): MosaikError {
   const text = `the outbox of group \`${group}\` is full, with ${countText(largestOf(outbox))}: ${FIX}`;
-  return mosaikError("group-full", `${text}. Or raise \`maxOutboxBytes\`, or call \`dropMessages\``, {
-    outcome: "not-applied",
-    details: { bytesMax },
-    hidden: { rejected },
-  });
+  return mosaikError(
+    "group-full",
+    `${text}. Or raise \`maxOutboxBytes\`, or call \`dropMessages\`, after which the dropped jobs never run or reach \`onEnd\``,
+    {
+      outcome: "not-applied",
+      details: { bytesMax },
+      hidden: { rejected },
+    },
+  );
 }
 
 function largestOf({ backlogs }: MachineOutbox): QueueMessages {

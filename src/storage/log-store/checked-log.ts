@@ -39,7 +39,7 @@ export class CheckedLog {
     if (lastAppended !== undefined) {
       if (found.start > start || found.end < lastAppended.index) {
         const fix =
-          "If it lost data, empty it and delete the directory in `details.path`, so that this node joins as a new member";
+          "If it lost data, and the other members have a quorum without this node, empty it and delete the directory in `details.path`, so that this node joins as a new member";
         throw new Error(`\`available\` must cover ${inspect({ start, end })}, got ${inspect(found)}. ${fix}`);
       }
       await this.get(lastAppended.index);

@@ -107,7 +107,7 @@ async function claimIfEmpty(place: LedgerPlace, store: LogStore): Promise<void> 
   if (index === 0) return place.claim();
   if (typeof index !== "number")
     throw unusable(place, `must return a number as \`last().index\`, got ${kindOf(index)}`);
-  const fix = "pass the `directory` that it was used with, or an empty log store";
+  const fix = "pass the `directory` that it was used with, or an empty log store if other members have the data";
   throw unusable(place, `already has entries up to index ${index}, but their votes and snapshots are missing: ${fix}`);
 }
 

@@ -56,7 +56,7 @@ scenario(
   "`rival` names both incarnations, and is resolved once one is discarded",
   async (nodes) => {
     const error =
-      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`, which loses its writes, so back it up first";
     expectErrors(nodes, error, error);
     nodes.invariants.allowRivals();
     const groups: Counters[] = [];

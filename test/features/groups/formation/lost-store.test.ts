@@ -246,7 +246,7 @@ scenario("members that lost their stores say so while the survivor has no quorum
     nodes,
     "ada",
     "no-quorum",
-    /; start those that are down.*their disks are permanently lost, run `mosaik recover`$/,
+    /; start those that are down.*their disks are permanently lost, run `mosaik recover` on exactly one node, which loses the writes that only they had$/,
   );
   await cluster.groups.get("cyd")?.recover({ acceptDataLoss: true });
   await expectResolved(nodes, "ada", "store-lost", 60_000);

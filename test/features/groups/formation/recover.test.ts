@@ -254,7 +254,7 @@ play(
 );
 
 const RIVAL =
-  "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`";
+  "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`, which loses its writes, so back it up first";
 const FIVE = ["ada", "bob", "cyd", "dan", "eve"] as const;
 
 /** Starts a group of five voters. */
