@@ -6,7 +6,8 @@ import { Warnings } from "../queue/warnings.ts";
 import { JOB_BACKOFF, type JobRecord } from "../state/queue/index.ts";
 import { textOf } from "../values.ts";
 import { CommandPacer, type PacingResult } from "./command-pacer.ts";
-import { markOf, type ReportProgress, type ReportQueue } from "./report-queue.ts";
+import type { ReportProgress } from "./report-progress.ts";
+import { markOf, type ReportQueue } from "./report-queue.ts";
 
 /**
  * How a job has ended. `failure.reason` can also be `deleted`. A cancelled or deleted job may still have had its

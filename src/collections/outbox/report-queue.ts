@@ -10,24 +10,13 @@ import type { Codec } from "../../wire/index.ts";
 import { type CollectionGroup, internalsOf } from "../collection-group.ts";
 import type { Access } from "../member/access-types.ts";
 import { defineQueue } from "../queue/define-queue.ts";
-import { resultOf } from "../queue/outcome-codec.ts";
 import type { Queue } from "../queue/types.ts";
 import { KIND } from "../state/index.ts";
 import type { JobRecord, QueueCollection } from "../state/queue/index.ts";
 import type { On } from "../transaction.ts";
 import { bytesOf } from "../values.ts";
 import { reportQueueNameOf } from "./report-name.ts";
-
-/** A report's progress. It is stored, so fields may only be added. */
-export interface ReportProgress {
-  /** The `markOf` the job when the report last ran. */
-  readonly mark: string;
-  /** The state machine has got that end. */
-  readonly isSent?: true;
-  /** Why it has not, and how often that has happened. */
-  readonly error?: string;
-  readonly failures?: number;
-}
+import { progressOf, type ReportProgress } from "./report-progress.ts";
 
 /** A report's value is that of its job, for the case that the job is deleted. Only `onEnd` needs it decoded. */
 const ENCODED: Codec<Uint8Array> = { name: "bytes", encode: (bytes) => bytes, decode: (bytes) => bytes };
@@ -112,10 +101,6 @@ export function storedJob(group: CollectionGroup, queue: string, id: string): Jo
 /** Differs for each end of a job. */
 export function markOf(job: JobRecord | undefined): string {
   return job === undefined ? "deleted" : job.hasEnded ? `${job.endedAtMs} ${job.order}` : "open";
-}
-
-export function progressOf(report: JobRecord | undefined): ReportProgress | undefined {
-  return report && (resultOf(report.progress) as ReportProgress | undefined);
 }
 
 function latestValueOf(job: JobRecord): Uint8Array {

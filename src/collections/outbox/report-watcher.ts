@@ -5,7 +5,8 @@ import type { CollectionsState, ItemChange } from "../state/index.ts";
 import { type JobRecord, type QueueCollection, type QueueRecord, retryInQueue } from "../state/queue/index.ts";
 import { REPORTS_MAX } from "./command-pacer.ts";
 import { JobReporter, type JobReporterOptions } from "./job-reporter.ts";
-import { markOf, progressOf } from "./report-queue.ts";
+import { progressOf } from "./report-progress.ts";
+import { markOf } from "./report-queue.ts";
 
 const WORKER = { concurrency: REPORTS_MAX, attempts: Number.POSITIVE_INFINITY } as const;
 /** A worker renews its lease through the log, so it leaves after this long without reports. */

@@ -13,6 +13,7 @@ const released = await releaseWith<Build & Mosaik & { internalsOf: typeof intern
   "0.9.0",
   'export { defineMachine } from "./src/groups/index.ts"; export { internalsOf } from "./src/collections/index.ts";',
 );
+const withOnEnd = await releaseWith<Build & Mosaik>("0.10.0", 'export { defineMachine } from "./src/groups/index.ts";');
 const withoutKeys = await releaseOf("0.7.0");
 const OLD = { mosaik: released, node: { create: released.createNode }, onEnd: undefined } as const;
 const OBSERVER = { leadership: "observer" } as const;
@@ -149,4 +150,24 @@ scenario("without the new options, a relay sends the same jobs as 0.9.0, and rea
     return structuredClone([first, second, record.value.length, rest, preconditions, jobs.position]);
   };
   deepEqual(await deliver("new", {}), await deliver("old", OLD));
+});
+
+scenario("a member on 0.10.0 applies what a compaction erases from reports, and sends the rest", async (nodes) => {
+  const start = appsOf(nodes);
+  const startOld = (delivers: boolean) =>
+    start("old", { mosaik: withOnEnd, node: { create: withOnEnd.createNode }, delivers });
+  let old = await startOld(true);
+  const app = await start("new", { orders: OBSERVER, jobs: OBSERVER, delivers: false });
+  old.charges.work(charge());
+  await app.emit("declined", { id: "sent" });
+  for (const id of ["unsent", "replaced"]) await app.emit(id, { id, ...HOUR });
+  await old.delivery?.close();
+  await app.charges.add("replacement", { id: "replaced", replace: true, ...HOUR });
+  for (const id of ["sent", "unsent"]) await app.charges.delete(id);
+  await app.jobs.compact();
+  deepEqual([old.reports(), app.reports()], [2, 2]);
+  old = await startOld(true);
+  await old.charges.delete("replaced");
+  deepEqual([...(await app.ends(10_000))].sort(), ["declined: declined", "replacement: deleted", "unsent: deleted"]);
+  deepEqual([old.reports(), app.reports()], [0, 0]);
 });

@@ -171,3 +171,25 @@ it("`emit` validates `idempotencyKey`, and `localMachine` shows it", async () =>
   deepEqual(orders.emitted(Charges), [{ value: "7", idempotencyKey: "refund/7" }, { value: "7" }]);
   equal(orders.emitted(Charges)[0]?.idempotencyKey, "refund/7");
 });
+
+scenario("a message that `dropMessages` discards is never reported, but one in flight is", async (nodes) => {
+  const start = appsOf(nodes);
+  const observer = { leadership: "observer" } as const;
+  const store = await start("store", { delivers: false, orders: observer });
+  const ada = await start("ada", { delivers: false, jobs: observer });
+  const { Charges } = ordersOf(mosaik);
+  store.charges.work(charge());
+  await ada.emit("in flight");
+  // The relay reads the first message, and cannot reach the queue's group.
+  nodes.cut(["ada"], ["store"]);
+  mosaik.deliverJobs(ada.orders, ada.jobs, Charges, { onEnd });
+  await nodes.sleep(100);
+  await ada.orders.execute({ charge: { value: "discarded" } });
+  deepEqual([await mosaik.dropMessages(ada.orders, Charges), store.charges.counts.done], [2, 0]);
+  nodes.heal();
+  await ada.emit("later");
+  deepEqual(
+    [await ada.ends(20_000), ada.reports(), store.charges.counts.done],
+    [["in flight: paid", "later: paid"], 0, 2],
+  );
+});
