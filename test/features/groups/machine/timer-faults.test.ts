@@ -105,6 +105,9 @@ scenario("timers wait for deliveries above half of the outbox, until those stop 
     ok(count > 32 && count <= 41, `${count} messages were waiting`);
   }
   await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is over half full/);
+  const count = (await firedOn(group)).length;
+  await nodes.sleep(11_000);
+  ok((await firedOn(group)).length > count + 41, "the timers still wait");
   await expectProblem(nodes, "ada", "timers-delayed", /the outbox of group `shop` is full/);
   ok(!codesOf(nodes, "ada").includes("timers-late"));
 });
