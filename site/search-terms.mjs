@@ -104,6 +104,8 @@ const TERMS = {
   "reference/options": "configuration, config",
   "reference/package#operating-systems": "on windows, macos",
   "reference/package#runtimes": "bun, deno, node version, node.js version",
+  "reference/support": "support policy, stability, semver, semantic versioning, lts, production ready",
+  "reference/support#compatibility": "backward compatibility, breaking change, deprecation",
 };
 
 /** The keys are paths from the root of the site, such as `docs/guides/jobs#schedules`. */

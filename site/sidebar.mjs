@@ -68,6 +68,7 @@ const MANUAL = {
     "reference/metrics",
     "reference/formats",
     "reference/package",
+    "reference/support",
   ],
   "Command line": [
     "reference/command",
