@@ -42,7 +42,7 @@ export class LossDetector {
     const causes = source.kind === "database" ? "rows" : "commands";
     const message =
       `\`${name}\` lacks ${missing} of the outbox messages that ${source.kind} \`${source.group.name}\` has delivered, because its group ` +
-      `was restored from an older backup or has lost data: add the jobs of the latest ${causes} again, unless they have run`;
+      `was restored from an older backup or has lost data: add the jobs of the latest ${causes} again, unless they have run. Check for their effects first, because a new job gets a new \`idempotencyKey\``;
     source.member.problems.begin("outbox-lost", name, message, { lastsMs: REPORT_MS });
     await group.transaction(
       (on) => {

@@ -17,7 +17,7 @@ import type { QueueParts } from "./options.ts";
 /** A full queue is filled again in steps of this share of its limit, and not job by job. */
 const REFILL_SHARE = 1 / 32;
 const STUCK =
-  "`addMany` is waiting for room, but its queue has no jobs left to run: delete failed jobs or other data, or raise `maxBytes`";
+  "`addMany` is waiting for room, but its queue has no jobs left to run: delete failed jobs that you will not retry or other data, or raise `maxBytes`";
 
 /** Returns the function that sends each batch of an `addMany`. Its answer is the number of new jobs so far. */
 export function jobBatchSender(

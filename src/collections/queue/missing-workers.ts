@@ -60,7 +60,7 @@ export class MissingWorkers {
 
 function fixOf(state: CollectionsState, name: string): string {
   if (isReportQueue(name))
-    return "call `deliverJobs` with `onEnd` on a member, or delete these reports with `mosaik jobs delete`";
+    return "call `deliverJobs` with `onEnd` on a member, or if you have removed `onEnd` permanently, delete these reports with `mosaik jobs delete`";
   return lagOf(state, state.queues.get(name) as QueueCollection)
     ? "start a process that calls `follow` and `work` on it, or `clear()` the queue if it is no longer used"
     : "start a process that calls `work` on it, or pause the queue";

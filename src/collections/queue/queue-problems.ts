@@ -98,8 +98,10 @@ export class QueueProblems {
         2 * failedBytes * failing.length >= allBytes && isCrowding(allBytes, backlogBytesLeft(state), state.bytesMax);
       if (!fillsGroup && !(bytesMax > 0 && isCrowding(failedBytes, bytesMax - backlogBytes, bytesMax))) continue;
       const text = `failed jobs are piling up in queue \`${name}\` of group \`${group}\`, and \`add\` fails once they fill the ${fillsGroup ? "group" : "queue"}`;
-      const command = `mosaik jobs delete ${shellWord(`${group}/${name}`)} --failed`;
-      messages.set(name, `${text}: retry them, clear them with \`${command}\`, or set \`keepFailedCount\``);
+      const jobs = `${shellWord(`${group}/${name}`)} --failed`;
+      const retry = `mosaik jobs retry ${jobs} --reason error --reason timeout --reason worker-lost --reason group-full`;
+      const drop = `If you will not retry them, run \`mosaik jobs delete ${jobs}\`, or set \`keepFailedCount\``;
+      messages.set(name, `${text}: retry those that no \`Rejection\` has ended with \`${retry}\`. ${drop}`);
     }
     return messages;
   }
@@ -111,7 +113,7 @@ export class QueueProblems {
       if (bytesMax === 0 || queue.backlogBytes < bytesMax * (this.has("queue-full", name) ? FULL.until : FULL.from))
         continue;
       const text = `queue \`${name}\` of group \`${this.#options.group}\` is at or near its \`maxBytes\` of ${bytesMax}, where it takes no new jobs`;
-      messages.set(name, `${text}: add workers, delete failed jobs, or raise the queue's \`maxBytes\``);
+      messages.set(name, `${text}: add workers, delete failed jobs that you will not retry, or raise the queue's \`maxBytes\``);
     }
     return messages;
   }

@@ -352,8 +352,8 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    */
   cancel(id: string, options?: Deadline): Written;
   /**
-   * Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is
-   * `false` for any other job.
+   * Restarts a failed or cancelled job at attempt 1, with its progress, even if a `Rejection` has ended it. Makes a
+   * delayed job due now. The result is `false` for any other job.
    */
   retry(id: string, options?: Deadline): Written;
   /**

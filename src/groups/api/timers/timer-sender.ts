@@ -22,7 +22,7 @@ const CHECK_EVERY_MS = 60_000;
 /** Sending the same command again would not help. */
 const BUGS = ["command-failed", "schema-rejected", "not-encodable", "too-large", "bad-option"] as const;
 const CHANGED_BY_REPLAY =
-  "this build has set different timers for old commands (`history-changed`): roll back, or call `compact({ force: true })` to fire them";
+  "this build has set different timers for old commands (`history-changed`): roll back, or call `compact({ force: true })` to fire them, which makes the changed state permanent";
 const CAUSES = {
   threw: "its command has thrown for other timers (`timer-failed`): deploy a fix",
   paced: "the outbox is over half full, so timers wait for deliveries: spread them out, or raise `maxOutboxBytes`",
