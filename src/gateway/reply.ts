@@ -77,9 +77,13 @@ export class ReplyBuilder {
 }
 
 function noRoomForAnswer(): MosaikError {
-  return mosaikError("outcome-unknown", "this gateway has no memory for the answer: send the request again with the same `session` and `seq`, so that it applies only once", {
-    outcome: "unknown",
-  });
+  return mosaikError(
+    "outcome-unknown",
+    "this gateway has no memory for the answer: send the request again with the same `session` and `seq`, so that it applies only once",
+    {
+      outcome: "unknown",
+    },
+  );
 }
 
 function replyTooLarge(): MosaikError {

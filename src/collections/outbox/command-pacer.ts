@@ -1,11 +1,10 @@
 import { type Env, MosaikError, onceAborted, type Timer } from "../../env/index.ts";
+import { restAfterThrowMs } from "../../groups/index.ts";
 
 /** The reports that one process runs concurrently. */
 export const REPORTS_MAX = 100;
 /** The reports that may wait behind throws. The worker's other slots stay free for the ends that succeed. */
 const SLOWED_MAX = REPORTS_MAX / 2;
-/** After a throw, a lane rests for a multiple of the time that the command took. */
-const REST = { factor: 4, msMin: 10, msMax: 10_000 } as const;
 /** A lane that was unused for this long starts with one command again. */
 const IDLE_MS = 1_000;
 const FORGET_MS = 60_000;
@@ -153,7 +152,7 @@ export class CommandPacer {
       if (MosaikError.is(cause, "command-rejected")) speedUp();
       if (!MosaikError.is(cause, "command-failed")) throw cause;
       const nowMs = this.#nowMs;
-      const untilMs = nowMs + Math.min(REST.msMax, Math.max(REST.msMin, REST.factor * (nowMs - startMs)));
+      const untilMs = nowMs + restAfterThrowMs(nowMs - startMs);
       lane.slowDown(untilMs);
       if (lane === lanes.fresh) {
         lanes.suspectUpTo = position;

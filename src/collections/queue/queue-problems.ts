@@ -113,7 +113,10 @@ export class QueueProblems {
       if (bytesMax === 0 || queue.backlogBytes < bytesMax * (this.has("queue-full", name) ? FULL.until : FULL.from))
         continue;
       const text = `queue \`${name}\` of group \`${this.#options.group}\` is at or near its \`maxBytes\` of ${bytesMax}, where it takes no new jobs`;
-      messages.set(name, `${text}: add workers, delete failed jobs that you will not retry, or raise the queue's \`maxBytes\``);
+      messages.set(
+        name,
+        `${text}: add workers, delete failed jobs that you will not retry, or raise the queue's \`maxBytes\``,
+      );
     }
     return messages;
   }

@@ -1,11 +1,6 @@
+import { restAfterThrowMs } from "../../driver/rest-after-throw.ts";
 import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
 import { SkippedTimers } from "./skipped-timers.ts";
-
-/**
- * A command that throws can cost a rebuild, during which all commands wait. So its timers then rest for a multiple of
- * the time that it took.
- */
-const REST = { factor: 4, msMin: 10, msMax: 10_000 } as const;
 
 interface Line {
   readonly timers: SkippedTimers<{ readonly timer: PendingTimer }>;
@@ -34,7 +29,7 @@ export class PostponedTimers {
 
   onThrow(command: string, nowMs: number, tookMs: number): void {
     const line = this.#byCommand.get(command) ?? { timers: new SkippedTimers(), restsUntilMs: 0 };
-    line.restsUntilMs = nowMs + Math.min(REST.msMax, Math.max(REST.msMin, REST.factor * tookMs));
+    line.restsUntilMs = nowMs + restAfterThrowMs(tookMs);
     this.#byCommand.set(command, line);
   }
 
