@@ -74,6 +74,7 @@ const MANUAL = {
     "reference/command",
     "reference/command/inspect",
     "reference/command/data",
+    "reference/command/state-machines",
     "reference/command/run",
     "reference/command/nodes",
     "reference/command/repair",

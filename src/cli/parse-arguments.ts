@@ -35,6 +35,8 @@ export function refuseSecrets(args: readonly string[]): void {
     /^-+token/i.test(option) &&
     new Map([
       ["serve", "MOSAIK_HTTP_TOKEN"],
+      ["query", "MOSAIK_HTTP_TOKEN"],
+      ["execute", "MOSAIK_HTTP_TOKEN"],
       ["sql", "MOSAIK_SQL_TOKEN"],
     ]).get(args[0] ?? "");
   const variable = token || "MOSAIK_SECRET";

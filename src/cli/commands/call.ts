@@ -1,22 +1,10 @@
-import { LIMITS, MosaikError } from "../../env/index.ts";
-import {
-  CliFailure,
-  EXIT,
-  fromUtf16,
-  hasPipedInput,
-  isStandardInput,
-  jsonText,
-  readPipe,
-  utf8Text,
-  wrongUsage,
-} from "../../terminal/index.ts";
+import { MosaikError } from "../../env/index.ts";
+import { CliFailure, EXIT, hasPipedInput, jsonText } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
+import { readArgument } from "../read-argument.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
-
-/** JSON takes more bytes than the encoded request, whose size the library checks. */
-const INPUT_BYTES_MAX = 4 * LIMITS.callValueBytesMax;
 
 export const callService = defineCommand({
   name: "call",
@@ -37,7 +25,7 @@ the call, 4 the handler failed or did not reply in time, so the outcome is unkno
     const [name = "", text] = call.arguments;
     if (text === undefined && hasPipedInput())
       output.note("mosaik: standard input is ignored: pass `-` to read the request from it");
-    const json = text !== undefined && isStandardInput(text) ? await readInput(signals.asked) : text;
+    const json = text === undefined ? undefined : await readArgument("the request", text, signals.asked);
     const request = json === undefined ? undefined : parseValue("the request", json, values.typed);
     const shown = (value: unknown): unknown => (values.typed ? tagged(value) : value);
     return asPeer(call, {}, async (network) => {
@@ -53,20 +41,6 @@ the call, 4 the handler failed or did not reply in time, so the outcome is unkno
     });
   },
 });
-
-/** @throws `CliFailure` */
-async function readInput(signal: AbortSignal): Promise<string> {
-  if (process.stdin.isTTY) throw wrongUsage("pass the request as an argument, or pipe it into this command");
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of readPipe("-", signal)) {
-    bytes += chunk.length;
-    if (bytes > INPUT_BYTES_MAX)
-      throw wrongUsage(`standard input has more than ${INPUT_BYTES_MAX} bytes: send a smaller request`);
-    chunks.push(chunk);
-  }
-  return utf8Text("the request", Buffer.concat(await fromUtf16().end(Buffer.concat(chunks)).toArray()));
-}
 
 /** The library's messages suggest options that the CLI does not have. */
 function failureOfCall(error: unknown, name: string, shown: (value: unknown) => unknown): unknown {

@@ -14,6 +14,7 @@ import { ROOT } from "../../support/root.ts";
 const PAGES: Readonly<Record<string, string>> = {
   "Look at a cluster": "inspect",
   "Read and write data": "data",
+  "Use a state machine": "state-machines",
   "Run your own command": "run",
   "Run a node": "nodes",
   "Back up and repair a group": "repair",
