@@ -31,6 +31,15 @@ test("questions have these bytes, since nodes of other versions read them", () =
       { id: 3, topic: TOPIC.jobs, since: 0, read: { ...READ, page: { state: "done", offset: 300, limit: 20 } } },
       `030700${hex(UniqueId.toBytes(GROUP))}02010205${hex(Buffer.from("flags"))}0101016101ac02${"04646f6e65ac0214"}`,
     ],
+    [
+      {
+        id: 4,
+        topic: TOPIC.timers,
+        since: 0,
+        timers: { group: GROUP, proof: READ.proof, isCurrent: true, prefix: "a", limit: 300 },
+      },
+      `040a00${hex(UniqueId.toBytes(GROUP))}020102${"01"}${"0161"}${"ac02"}`,
+    ],
   ];
   for (const [question, bytes] of written) {
     equal(hex(encodeQuestion(question)), bytes);

@@ -78,6 +78,8 @@ export const TOPIC = {
   recovery: 8,
   /** A step of a backup. The question has a `BackupRequest`, and the answer is a `BackupAnswer`. Since 0.7.0. */
   backup: 9,
+  /** The soonest timers of a state machine. The question has a `TimersRequest`. Since 0.11.0. */
+  timers: 10,
 } as const;
 
 /** Why a question is not answered. */
@@ -96,6 +98,8 @@ export const REFUSAL = {
   noCollections: 409,
   /** The node is not in the group, or does not have the backup that a request refers to. */
   notHere: 410,
+  /** The state machine has no `onTimer`. Since 0.11.0. */
+  noTimers: 412,
   tooLarge: 413,
   /** The member cannot serve reads now, or could not confirm that it has all writes. */
   notCurrent: 503,
@@ -121,6 +125,14 @@ export interface Question {
   readonly recovery?: RecoveryRequest | undefined;
   /** Only for `TOPIC.backup`. */
   readonly backup?: BackupRequest | undefined;
+  /** Only for `TOPIC.timers`. */
+  readonly timers?: TimersRequest | undefined;
+}
+
+export interface TimersRequest extends Pick<ReadRequest, "group" | "proof" | "isCurrent"> {
+  readonly prefix: string;
+  /** A member lowers it to its own maximum. */
+  readonly limit: number;
 }
 
 const TOPICS_WITH_GROUP_PROOFS: readonly number[] = [TOPIC.report, TOPIC.events, TOPIC.history];
@@ -203,7 +215,16 @@ export function decodeShown(payload: Uint8Array): ShownTickets {
   return { tickets, tags };
 }
 
-export function encodeQuestion({ id, topic, since, groupProofs, read, recovery, backup }: Question): Uint8Array {
+export function encodeQuestion({
+  id,
+  topic,
+  since,
+  groupProofs,
+  read,
+  recovery,
+  backup,
+  timers,
+}: Question): Uint8Array {
   const writer = new ByteWriter(64).varint(id).u8(topic).varint(since);
   if (groupProofs !== undefined) writer.varint(groupProofs.length).fixed(Buffer.concat(groupProofs));
   if (recovery !== undefined) writer.id(recovery.group).bytes(recovery.proof).u8(RECOVERY_STEPS.indexOf(recovery.step));
@@ -212,6 +233,8 @@ export function encodeQuestion({ id, topic, since, groupProofs, read, recovery, 
   if (backup?.intervalMs !== undefined) writer.varint(backup.intervalMs);
   if (backup?.knowsEmits !== undefined) writer.bool(backup.knowsEmits);
   if (backup?.hasConflict !== undefined) writer.bool(backup.hasConflict);
+  if (timers !== undefined)
+    writer.id(timers.group).bytes(timers.proof).bool(timers.isCurrent).text(timers.prefix).varint(timers.limit);
   if (read === undefined) return writer.finish();
   const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
@@ -234,6 +257,7 @@ export function decodeQuestion(payload: Uint8Array): Question {
   if (question.topic === TOPIC.content) return { ...question, read: readRequest(reader) };
   if (question.topic === TOPIC.recovery) return { ...question, recovery: readRecovery(reader) };
   if (question.topic === TOPIC.backup) return { ...question, backup: readBackup(reader) };
+  if (question.topic === TOPIC.timers) return { ...question, timers: readTimers(reader) };
   if (question.topic !== TOPIC.jobs) return question;
   const read = readRequest(reader);
   const page = { state: reader.text(LIMITS.nameBytesMax), offset: reader.varint(), limit: reader.varint() };
@@ -263,6 +287,12 @@ function readBackup(reader: ByteReader): BackupRequest {
   const action = OUTBOX_ACTIONS[reader.u8()];
   if (action === undefined) throw new DecodeError("unknown action for an outbox");
   return { group, proof, step, outbox: { action, id: reader.text(LIMITS.nameBytesMax) } };
+}
+
+function readTimers(reader: ByteReader): TimersRequest {
+  const [group, proof] = [reader.id(), reader.bytes(LIMITS.helloProofBytesMax).slice()];
+  const [isCurrent, prefix] = [reader.bool(), reader.text(LIMITS.nameBytesMax)];
+  return { group, proof, isCurrent, prefix, limit: Math.min(reader.varint(), LIMITS.listedTimersMax) };
 }
 
 function readRequest(reader: ByteReader): ReadRequest {

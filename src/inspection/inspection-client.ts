@@ -1,5 +1,6 @@
 import { checkTags, type Ticket, TicketRenewal, type TicketSource } from "../discovery/index.ts";
 import { type Env, LIMITS, type Logger, mosaikError, orAborted, Problems, silentLogger } from "../env/index.ts";
+import type { TimerList } from "../groups/index.ts";
 import type { Identity, PeerId, Secret, UniqueId } from "../identity/index.ts";
 import {
   type Circuit,
@@ -28,8 +29,10 @@ import {
   type ReadRequest,
   type RecoveryRequest,
   type ShownTickets,
+  type TimersRequest,
   TOPIC,
 } from "./frames.ts";
+import { readTimerList } from "./timers-schema.ts";
 
 export interface InspectionClientOptions {
   readonly env: Env;
@@ -291,6 +294,12 @@ export class InspectionLink {
     const proof = this.#proofOf(secret, request.group);
     const topic = request.page === undefined ? TOPIC.content : TOPIC.jobs;
     return readCollection(await this.ask(topic, 0, { ...request, proof }, onPiece));
+  }
+
+  /** @throws VisitError, DecodeError */
+  async listTimers(request: Omit<TimersRequest, "proof">, secret: Secret | undefined): Promise<TimerList> {
+    const timers = { ...request, proof: this.#proofOf(secret, request.group) };
+    return readTimerList(await this.#sendQuestion({ topic: TOPIC.timers, since: 0, timers }));
   }
 
   /**

@@ -8,6 +8,7 @@ import { InspectionClient } from "./inspection-client.ts";
 import type { NodeSearch } from "./node-search.ts";
 import { RemoteRecovery } from "./remote-recovery.ts";
 import { Surveyor } from "./survey.ts";
+import { TimerReader } from "./timer-reader.ts";
 
 export interface SurveyTarget {
   /** The name of the network, as in `Network.create`. */
@@ -36,6 +37,8 @@ export interface OpenSurvey {
    * @throws `bad-option` for a secret of wrong form
    */
   reader(group: string, secret: string | undefined): CollectionReader;
+  /** @param secret - as for `reader` */
+  timerReader(group: string, secret: string | undefined): TimerReader;
   /** @param secret - as for `reader` */
   recovery(group: string, secret: string | undefined): RemoteRecovery;
   /**
@@ -78,6 +81,8 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     groupId: (name) => idOfName(id, name),
     reader: (group, own) =>
       new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
+    timerReader: (group, own) =>
+      new TimerReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     recovery: (group, own) => new RemoteRecovery(env, surveyor, idOfName(id, group), secretsOf(own)[0]),
     backup: (group, own, limit, except) =>
       chooseBackupNode(surveyor, group === undefined ? undefined : idOfName(id, group), {

@@ -16,6 +16,7 @@ import {
   REFUSAL,
   type ReadRequest,
   type RecoveryRequest,
+  type TimersRequest,
   TOPIC,
 } from "../frames.ts";
 import type { BackupSession } from "./answer-backup.ts";
@@ -41,6 +42,16 @@ export interface InspectionServerOptions extends InspectorGateOptions {
   readonly recover: (
     inspector: InspectorLink,
     request: RecoveryRequest,
+    signal: AbortSignal,
+  ) => Promise<Iterable<string>>;
+  /**
+   * Lists timers. Default: the topic is unknown.
+   *
+   * @throws as `read`
+   */
+  readonly listTimers?: (
+    inspector: InspectorLink,
+    request: TimersRequest,
     signal: AbortSignal,
   ) => Promise<Iterable<string>>;
   /** Creates what serves the backups of one link. Default: the topic is unknown. */
@@ -232,12 +243,15 @@ class InspectorSession {
   }
 
   #onQuestion(question: Question): void {
-    const { id, topic, groupProofs, read, recovery, backup } = question;
+    const { id, topic, groupProofs, read, recovery, backup, timers } = question;
     if (!this.#entry.gate.lets(this.#link)) return;
     this.#entry.onActive();
     this.#restartIdleTimer();
     const inspector = { link: this.#link, shown: this.#shown };
     if (read !== undefined) return this.#streamAnswer(id, (signal) => this.#options.read(inspector, read, signal));
+    const { listTimers } = this.#options;
+    if (timers !== undefined && listTimers !== undefined)
+      return this.#streamAnswer(id, (signal) => listTimers(inspector, timers, signal));
     const backups = this.#backups;
     if (backup !== undefined && backups !== undefined)
       return this.#streamAnswer(id, (signal) => backups.answer(inspector, backup, signal), {

@@ -10,6 +10,7 @@ import { SecretHistory } from "./access-report.ts";
 import { type BackedUpNode, BackupSession } from "./answer-backup.ts";
 import { type InspectorLink, type ReadableNode, readFor } from "./answer-collection-read.ts";
 import { type RecoverableNode, recoverFor } from "./answer-recovery.ts";
+import { timersFor } from "./answer-timers.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./build-node-report.ts";
 import { accessOf, awaitVerdicts, type GroupAccess, isShown, NO_ACCESS } from "./group-access.ts";
 import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
@@ -73,6 +74,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     awaitVerdicts: (inspector) => awaitVerdicts(groups.members, inspector),
     read,
     recover: (link, request, signal) => recoverFor(link, request, node, signal),
+    listTimers: (link, request, signal) => timersFor(link, request, node, signal),
     openBackups: () => new BackupSession(node),
     relay,
   }).offer(endpoint);

@@ -7,7 +7,7 @@ import { defineQueue } from "../../compat/builds/builds.ts";
 import type { NodeOptions, Nodes } from "../../support/groups/nodes.ts";
 import { Issuer } from "../access/kit.ts";
 
-const NETWORK_SECRET = "the secret of this network";
+export const NETWORK_SECRET = "the secret of this network";
 export const GROUP_SECRET = "the secret of the group billing";
 export const OTHER_SECRET = "the secret of a different group";
 const network = UniqueId.from("test");
@@ -48,7 +48,7 @@ export async function startService(nodes: Nodes, optionsOf: (name: string) => No
   return { issuer, groups: groups.slice(0, 2), operator };
 }
 
-async function connect(nodes: Nodes, address: string, credentials: Credentials, code: CommandCode) {
+export async function connect(nodes: Nodes, address: string, credentials: Credentials, code: CommandCode) {
   const env = nodes.world.env(address);
   const identity = Identity.fromSeed(hashBytes(address));
   const transport = nodes.wire.transport({ env, identity, address });
@@ -61,6 +61,7 @@ async function connect(nodes: Nodes, address: string, credentials: Credentials, 
   const groupSecrets = secretsOf(credentials.groupSecrets);
   return {
     id: identity.peerId,
+    env,
     surveyor,
     /** Asks as the dashboard does, which is the most that a command asks. */
     async look() {

@@ -11,6 +11,7 @@ import {
   TOPIC,
 } from "../../../src/inspection/frames.ts";
 import { type GroupReport, readReport, type StreamReport } from "../../../src/inspection/node-report-schema.ts";
+import { readTimerList } from "../../../src/inspection/timers-schema.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { rowTargets } from "./table-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
@@ -69,6 +70,23 @@ export const inspectionTargets: readonly FuzzTarget[] = [
       return Buffer.from(JSON.stringify(content));
     },
     decode: (bytes) => readCollection(parseAnswer([bytes])),
+  },
+  {
+    name: "inspection-timers-request",
+    make: (chance) => {
+      const [group, proof] = [id(chance) as UniqueId, chance.bytes(chance.pick([0, 32]))];
+      const timers = { group, proof, isCurrent: chance.isOneIn(2), prefix: text(chance, 9), limit: chance.number() };
+      return encodeQuestion({ id: chance.number(), topic: TOPIC.timers, since: 0, timers });
+    },
+    decode: decodeQuestion,
+  },
+  {
+    name: "inspection-timers",
+    make: (chance) => {
+      const timers = chance.list(3, () => ({ id: text(chance, 9), atMs: chance.number() }));
+      return Buffer.from(JSON.stringify({ position: chance.number(), timeMs: chance.number(), count: 3, timers }));
+    },
+    decode: (bytes) => readTimerList(parseAnswer([bytes])),
   },
   {
     name: "inspection-stored-value",
