@@ -111,9 +111,12 @@ export class ReportWatcher extends QueueTask {
 
   #startOrStopWorker(reports: QueueCollection | undefined): void {
     const { waiting, running } = reports?.indexes ?? {};
-    if (waiting?.size) this.#worker ??= this.#startWorker();
+    // A member whose state machine has halted would only keep reports from the members that can send them.
+    const hasHalted = this.#options.member.failure !== undefined;
+    if (waiting?.size && !hasHalted) this.#worker ??= this.#startWorker();
     const isIdle = this.#worker !== undefined && !waiting?.size && !running?.size;
-    if (!this.hasWaitedFor(isIdle || undefined, IDLE_MS)) return;
+    const mustLeave = hasHalted && this.#worker !== undefined;
+    if (!this.hasWaitedFor(isIdle || undefined, IDLE_MS) && !mustLeave) return;
     [this.#leaving, this.#worker] = [this.#worker, undefined];
     void this.#leaving?.close();
   }
