@@ -171,6 +171,10 @@ export type ScalingInvariantName =
 export type WorkflowInvariantName =
   /** Every order reaches one final state, and keeps it. */
   | "order-ends"
+  /** Next to commands that throw, a burst of timers or a rollback, no healthy order fails, and each ends in bounded time. */
+  | "order-ends-promptly"
+  /** A timer sends only the command of its own kind, to its own order, even after a rollback. */
+  | "own-command"
   /** A timer that stays set fires exactly once in each history. */
   | "timer-fires-once"
   /** No timer fires before its time by the group's clock, so a timer that was replaced with a later one does not fire either. */

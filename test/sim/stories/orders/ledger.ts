@@ -19,6 +19,7 @@ export class Ledger {
   readonly #fail: (violation: Error) => void;
   /** By position, which a restore does not reuse. */
   readonly #steps = new Map<number, { readonly id: string; readonly step: Step; readonly text: string }>();
+  readonly #statuses = new Map<string, Status>();
   readonly #lost: { readonly id: string; readonly step: Step }[] = [];
 
   constructor(provider: Provider, fail: (violation: Error) => void) {
@@ -28,6 +29,10 @@ export class Ledger {
 
   get position(): number {
     return Math.max(0, ...this.#steps.keys());
+  }
+
+  statusOf(id: string): Status | undefined {
+    return this.#statuses.get(id);
   }
 
   /** Checks the last of an order's steps, as soon as a replica runs it. */
@@ -41,6 +46,7 @@ export class Ledger {
     } catch (violation) {
       this.#fail(violation as Error);
     }
+    if (first === undefined) this.#statuses.set(id, step.status);
     this.#steps.set(step.position, { id, step: { ...step }, text });
   }
 
@@ -62,6 +68,9 @@ export class Ledger {
     for (const [id, steps] of history) {
       const text = `${id}: ${describe(steps)}`;
       if (timerAfter(steps) !== undefined) throw new RunViolation("timer-fires-once", `no timer fired for ${text}`);
+      const countOf = (name: Step["command"]): number => steps.filter(({ command }) => command === name).length;
+      if (countOf("remind") !== countOf("askForReminder"))
+        throw new RunViolation("timer-fires-once", `not exactly one reminder for ${text}`);
       this.#checkReported("charge", id, steps, outcomes);
       if (steps.some(({ status }) => status === "refunding")) this.#checkReported("refund", id, steps, outcomes);
       const { status } = steps.at(-1) as Step;
@@ -72,9 +81,11 @@ export class Ledger {
   }
 
   #checkStep(id: string, before: readonly Step[], step: Step): void {
-    const { command, timeMs, version, status, deadlineMs, ending } = step;
+    const { command, timeMs, version, status, deadlineMs, ending, timer } = step;
     const [timerMs, previous] = [timerAfter(before), before.at(-1)?.status];
     const text = `${id}: ${describe([...before, step])}`;
+    if (timer !== null && timer !== `${command}/${id}`)
+      throw new RunViolation("own-command", `the timer ${timer} has sent the last command of ${text}`);
     if (previous !== undefined && FINAL.includes(previous) && status !== previous)
       throw new RunViolation("order-ends", `a second final state for ${text}`);
     if (command === "timeOut" && timerMs === undefined) {

@@ -1,7 +1,9 @@
 // The customers who place orders, and the operator who cancels, deletes and retries their jobs.
-import type { CommandOf } from "../../../../src/index.ts";
+import { type CommandOf, MosaikError } from "../../../../src/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
+import { FINAL } from "./ledger.ts";
 import type { ordersOf } from "./machine.ts";
-import { ignoreExpected, type Service } from "./service.ts";
+import { ignoreExpected, type Member, type Service } from "./service.ts";
 
 type Command = CommandOf<ReturnType<typeof ordersOf>>;
 
@@ -22,11 +24,16 @@ const FAILURES = [
   ["refund", "unavailable"],
 ] as const;
 
+/** A healthy order ends within this time. Its customer can postpone the timeout until 8 seconds after placing it. */
+const BOUND_MS = 15_000;
+
 export class Load {
   /** Only `onEnd` reports such jobs, so they start after the deploy. */
   hasFailures = false;
   readonly #service: Service;
   #orders = 0;
+  /** The members that take orders, while all orders must be healthy. */
+  #serving: readonly Member[] | undefined;
 
   constructor(service: Service) {
     this.#service = service;
@@ -46,6 +53,25 @@ export class Load {
     await Promise.all(customers);
   }
 
+  /** Like `during`, but no command may fail, and each order must end within the bound. */
+  async promptly(work: () => Promise<void>, members = this.#service.members): Promise<void> {
+    this.#serving = members;
+    await this.during(work);
+    this.#serving = undefined;
+  }
+
+  /** @throws RunViolation unless the order ends within the bound, which starts now */
+  async expectEnd(id: string): Promise<void> {
+    const { sim, ledger } = this.#service;
+    for (let waitedMs = 0; !FINAL.some((status) => status === ledger.statusOf(id)); waitedMs += 250) {
+      if (waitedMs >= BOUND_MS) {
+        const text = `${id} is ${ledger.statusOf(id) ?? "not placed"} after ${waitedMs} ms`;
+        throw new RunViolation("order-ends-promptly", text);
+      }
+      await sim.sleep(250);
+    }
+  }
+
   /** Places an order that its customer then leaves alone. Call it while the group is online. */
   async place(timeoutMs: number, failure?: "worker-lost"): Promise<string> {
     const id = `order-${++this.#orders}`;
@@ -55,18 +81,30 @@ export class Load {
   }
 
   async execute(command: Command, timeoutMs: number): Promise<void> {
-    await this.#service.pick(this.#service.members).run(({ orders }) => orders.execute(command, { timeoutMs }));
+    const member = this.#service.pick(this.#serving ?? this.#service.members);
+    await member.run(({ orders }) => orders.execute(command, { timeoutMs }));
+  }
+
+  /** Sends a customer's command, which the order's state may reject. */
+  async send(command: Command): Promise<void> {
+    if (this.#serving === undefined) return this.execute(command, 3_000).catch(ignoreExpected);
+    await this.execute(command, BOUND_MS).catch((cause: unknown) => {
+      if (MosaikError.is(cause, "command-rejected")) return;
+      throw new RunViolation("order-ends-promptly", `${JSON.stringify(command)} has failed: ${cause}`, cause);
+    });
   }
 
   async #visit(): Promise<void> {
     const { sim, provider, ledger, races } = this.#service;
     const number = ++this.#orders;
     const id = `order-${number}`;
-    const send = (command: Command) => this.execute(command, 3_000).catch(ignoreExpected);
-    const between = (fromMs: number, toMs: number): number => Math.floor(fromMs + sim.random() * (toMs - fromMs));
+    const send = (command: Command) => this.send(command);
+    const between = (fromMs: number, toMs: number): number => this.#service.between(fromMs, toMs);
+    const isHealthy = this.#serving !== undefined;
+    const ended = isHealthy ? this.#spawn(() => this.expectEnd(id)) : undefined;
     // The lengths have no common factor, so each customer meets each failure.
     const customer = CUSTOMERS[number % CUSTOMERS.length];
-    const failure = this.hasFailures ? FAILURES[number % (2 * FAILURES.length + 1)] : undefined;
+    const failure = this.hasFailures && !isHealthy ? FAILURES[number % (2 * FAILURES.length + 1)] : undefined;
     if (failure !== undefined) ledger.causes.set(`${failure[0]} ${id}`, failure[1]);
     if (customer === "has a bad card") provider.badCards.add(id);
     if (customer === "accepts when due") races.set(id, { accept: id });
@@ -76,6 +114,7 @@ export class Load {
     await sim.sleep(between(200, 2_000));
     if (customer === "accepts") await send({ accept: id });
     if (customer === "postpones") await send({ reschedule: { id, timeoutMs: between(2_000, 6_000) } });
+    await ended;
   }
 
   /** It acts on what it finds, so it repeats whatever a crash or the restore has undone. */

@@ -1,6 +1,7 @@
 // The workflow: an order is charged, and then either accepted before its timeout, or refunded.
 import type * as mosaik from "../../../../src/index.ts";
 import type { ApplyContext } from "../../../../src/index.ts";
+import { type Chore, type ChoreHooks, type ChoreState, choreCommandsOf, choreQueuesOf } from "./chores.ts";
 
 /** The exports of today's code, or of a release, which lacks what only version 2 calls. */
 export type Mosaik = typeof mosaik;
@@ -13,7 +14,9 @@ export type Ending = Readonly<{ id: string; ok: boolean; outcome: string }>;
 
 /** A command that has run. Orders keep their steps, so that each history carries its own evidence. */
 export interface Step {
-  readonly command: "place" | "reschedule" | "accept" | "expire" | "timeOut" | "chargeEnded" | "refundEnded";
+  readonly command:
+    | ("place" | "reschedule" | "accept" | "expire" | "timeOut" | "chargeEnded" | "refundEnded")
+    | ("askForReminder" | "remind");
   readonly position: number;
   readonly timeMs: number;
   readonly version: number;
@@ -21,6 +24,8 @@ export interface Step {
   readonly status: Status;
   readonly deadlineMs: number;
   readonly ending: Ending | null;
+  /** The id of the timer that has sent the command. */
+  readonly timer: string | null;
 }
 
 interface Order {
@@ -29,15 +34,18 @@ interface Order {
   steps: Step[];
 }
 
-type State = { orders: Map<string, Order> };
+type State = ChoreState & { orders: Map<string, Order> };
+type Firing = { id: string; timer: string };
 type Timeout = { id: string; timeoutMs: number };
 
-export interface Hooks {
+export interface Hooks extends ChoreHooks {
   /** Called on every replica, also in a replay. */
   onStep(id: string, steps: readonly Step[]): void;
   /** Called on the leader, before it sends the timer's command. */
   onTimer(id: string): void;
 }
+
+const OUTBOX_BYTES_MAX = 768 * 1_024;
 
 export function queuesOf({ defineQueue }: Mosaik) {
   return {
@@ -47,22 +55,31 @@ export function queuesOf({ defineQueue }: Mosaik) {
   };
 }
 
-/** Version 1 has a delayed job for each timeout. Version 2 has a timer instead, and names the refund's key. */
-export function ordersOf(api: Mosaik, version: 1 | 2, hooks: Hooks) {
-  const { timeOut, ...common } = commandsOf(api, version, hooks);
-  const commands = { timeOut, ...common };
-  const onTimer = (id: string) => {
+/**
+ * Version 1 has a delayed job for each timeout. Version 2 has a timer instead, names the refund's key, and has chores.
+ * Reminders are two more commands and a kind of timer, which need no new version.
+ */
+export function ordersOf(api: Mosaik, version: 1 | 2, hasReminders: boolean, hooks: Hooks) {
+  const { timeOut, askForReminder, remind, ...first } = commandsOf(api, version, hooks);
+  const second = { ...first, timeOut, ...choreCommandsOf(api, hooks) };
+  const commands = { ...second, askForReminder, remind };
+  const onTimer = (timer: string) => {
+    const [kind, id] = timer.split("/") as [string, string];
     hooks.onTimer(id);
-    return { timeOut: id };
+    if (kind === "survey") return { survey: id };
+    if (kind === "renew") return { renew: id };
+    // It should throw for a kind that it does not know, but mosaik cannot rely on that.
+    return kind === "remind" && hasReminders ? { remind: { id, timer } } : { timeOut: { id, timer } };
   };
   return api.defineMachine("orders", {
     version,
     clock: "wall",
-    emits: Object.values(queuesOf(api)),
-    ...(version === 2 && { onTimer }),
-    state: (): State => ({ orders: new Map() }),
-    commands: version === 2 ? commands : (common as typeof commands),
+    emits: Object.values({ ...queuesOf(api), ...(version === 2 && choreQueuesOf(api)) }),
+    ...(version === 2 && { onTimer, maxOutboxBytes: OUTBOX_BYTES_MAX }),
+    state: (): State => ({ orders: new Map(), chores: { survey: new Map(), mailed: new Map(), renew: new Map() } }),
+    commands: (version === 1 ? first : hasReminders ? commands : second) as typeof commands,
     queries: {
+      runs: ({ chores }, chore: Chore) => [...chores[chore].values()],
       status: ({ orders }, id: string) => orders.get(id)?.status,
       statuses: ({ orders }) => new Map(Array.from(orders, ([id, { status }]) => [id, status])),
       steps: ({ orders }) => new Map(Array.from(orders, ([id, { steps }]) => [id, [...steps]])),
@@ -81,11 +98,12 @@ function effectsOf(api: Mosaik, version: 1 | 2) {
     },
     setTimeout(context: ApplyContext, { id, timeoutMs }: Timeout): number {
       const atMs = context.timeMs + timeoutMs;
-      if (version === 1 || !api.setTimer(context, id, atMs)) api.emit(context, Deadlines, { id, atMs }, { at: atMs });
+      if (version === 1 || !api.setTimer(context, `timeOut/${id}`, atMs))
+        api.emit(context, Deadlines, { id, atMs }, { at: atMs });
       return atMs;
     },
     cancelTimeout(context: ApplyContext, id: string): void {
-      if (version === 2) api.cancelTimer(context, id);
+      if (version === 2) api.cancelTimer(context, `timeOut/${id}`);
     },
   };
 }
@@ -102,7 +120,8 @@ function commandsOf(api: Mosaik, version: 1 | 2, hooks: Hooks) {
       order.status = change(order, input, context);
       const [{ status, deadlineMs }, { position, timeMs, version }] = [order, context];
       const ending = command.endsWith("Ended") ? (input as Ending) : null;
-      order.steps.push({ command, position, timeMs, version, status, deadlineMs, ending });
+      const timer = (input as Partial<Firing>).timer ?? null;
+      order.steps.push({ command, position, timeMs, version, status, deadlineMs, ending, timer });
       orders.set(id, order);
       hooks.onStep(id, order.steps);
     };
@@ -131,7 +150,12 @@ function commandsOf(api: Mosaik, version: 1 | 2, hooks: Hooks) {
     expire: step("expire", (order, { id, atMs }: { id: string; atMs: number }, context) =>
       atMs === order.deadlineMs ? timeOut(order, id, context) : order.status,
     ),
-    timeOut: step("timeOut", timeOut),
+    timeOut: step("timeOut", (order, { id }: Firing, context) => timeOut(order, id, context)),
+    askForReminder: step("askForReminder", ({ status }, { id, timeoutMs }: Timeout, context) => {
+      api.setTimer(context, `remind/${id}`, context.timeMs + timeoutMs);
+      return status;
+    }),
+    remind: step("remind", ({ status }, _firing: Firing) => status),
     chargeEnded: step("chargeEnded", ({ status }, { id, ok, outcome }: Ending, context) => {
       if (status !== "charging" && status !== "expired") return status;
       if (ok && status === "charging") return "paid";

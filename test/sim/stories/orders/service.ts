@@ -4,6 +4,7 @@ import { createNode } from "../../../../src/network/index.ts";
 import type { OperatedNode } from "../../../../src/operate/index.ts";
 import type { SimApp, SimNode } from "../../../../src/sim/simulate.ts";
 import type { StorySim } from "../story-sim.ts";
+import { type Chore, choreQueuesOf } from "./chores.ts";
 import { Ledger } from "./ledger.ts";
 import { type Ending, type Mosaik, ordersOf, queuesOf } from "./machine.ts";
 import { Provider } from "./provider.ts";
@@ -15,14 +16,17 @@ export interface Release {
 export const CURRENT: Release = { mosaik, createNode };
 
 /** What a node runs. The last build is only for the worker, which then no longer joins the orders. */
-export type Build = "first release" | "new mosaik" | "version 2" | "only jobs";
+export type Build = "first release" | "new mosaik" | "version 2" | "reminders" | "only jobs";
 export type Member = SimApp<ReturnType<Service["startMember"]>>;
 export type Backup = readonly [group: string, bytes: Uint8Array];
 type Moment = "timer" | "report";
 
-const TUNING = { snapshotEveryEntries: 64, versionDelayMs: 5_000 };
+export const TUNING = { snapshotEveryEntries: 64, versionDelayMs: 5_000 };
 const ONLINE = { timeoutMs: 90_000 };
+export const PATIENT = { timeoutMs: 30_000 };
 const LEASE_MS = 5_000;
+/** A rebuild takes no virtual time, so the story blocks the process for as long as one of a large state would. */
+const REBUILD_MS = 200;
 
 export class Service {
   readonly sim: StorySim;
@@ -34,8 +38,12 @@ export class Service {
   backups: Backup[] = [];
   /** By order, a command that the leader sends just before that of the order's timer. */
   readonly races = new Map<string, mosaik.CommandOf<ReturnType<typeof ordersOf>>>();
+  /** The commands that throw, in the processes that start from now on. */
+  readonly bugs = new Set<Chore>(["survey", "mailed"]);
   readonly #first: Release;
   readonly #builds = new Map<string, Build>();
+  /** By node, resolves when its process is no longer blocked. */
+  readonly #blocks = new Map<string, Promise<void>>();
   readonly #waits = new Map<Moment, (member: Member) => void>();
 
   constructor(sim: StorySim, first: Release) {
@@ -63,11 +71,28 @@ export class Service {
     return items[Math.floor(this.sim.random() * items.length)] as T;
   }
 
-  /** Restarts a node with another build, gracefully or after a crash. */
-  async deploy(node: SimNode, build: Build): Promise<void> {
+  between(from: number, to: number): number {
+    return Math.floor(from + this.sim.random() * (to - from));
+  }
+
+  shuffled<T>(items: readonly T[]): T[] {
+    const places = new Map(items.map((item) => [item, this.sim.random()]));
+    return [...items].sort((a, b) => (places.get(a) as number) - (places.get(b) as number));
+  }
+
+  buildOf(name: string): Build {
+    return this.#builds.get(name) ?? "first release";
+  }
+
+  /** Stops a node, gracefully or by a crash. Its next process runs this build. */
+  async install(node: SimNode, build: Build): Promise<void> {
     if (this.sim.random() < 0.5) await this.sim.simulation.node(node.name).close();
     node.crash();
     this.#builds.set(node.name, build);
+  }
+
+  async deploy(node: SimNode, build: Build): Promise<void> {
+    await this.install(node, build);
     // A worker that kept its copy of the orders would report `unjoined-stores`.
     await this.restart([node], { keepDisk: build !== "only jobs" });
   }
@@ -115,6 +140,7 @@ export class Service {
     for (const backup of this.backups.splice(0)) this.sim.putBackup(this.sim.simulation.node(name), ...backup);
     const api = this.#releaseOf(name).mosaik;
     const { Charges, Refunds, Deadlines } = queuesOf(api);
+    const { Mails, Invoices } = choreQueuesOf(api);
     const machine = this.#machineOf(name, (id) => {
       this.#reach("timer", name);
       const race = this.races.get(id);
@@ -127,14 +153,17 @@ export class Service {
       this.#reach("report", name);
       return { id: job.value, ok: job.ok, outcome: job.ok ? job.result : job.failure.reason };
     };
-    if (this.#builds.get(name) === "version 2") {
+    if (this.#versionOf(name) === 2) {
+      api.deliverJobs(orders, jobs, Mails, { onEnd: (job) => ({ mailed: job.value }) });
+      api.deliverJobs(orders, jobs, Invoices);
       api.deliverJobs(orders, jobs, Charges, { onEnd: (job) => ({ chargeEnded: endingOf(job) }) });
       api.deliverJobs(orders, jobs, Refunds, { onEnd: (job) => ({ refundEnded: endingOf(job) }) });
     } else for (const queue of [Charges, Refunds]) api.deliverJobs(orders, jobs, queue);
     api.deliverJobs(orders, jobs, Deadlines);
     const retries = { leaseMs: LEASE_MS, attempts: 100, backoffMs: 200 };
     jobs.collection(Deadlines).work(async ({ value }) => void (await orders.execute({ expire: value })), retries);
-    return { orders, jobs, charge: jobs.collection(Charges), refund: jobs.collection(Refunds) };
+    const invoices = jobs.collection(Invoices);
+    return { orders, jobs, charge: jobs.collection(Charges), refund: jobs.collection(Refunds), invoices };
   }
 
   #startWorker(network: mosaik.Network, name: string): void {
@@ -165,17 +194,37 @@ export class Service {
     const options = { concurrency: 50, leaseMs: LEASE_MS, backoffMs: 200, attempts: orders === undefined ? 3 : 100 };
     jobs.collection(Charges).work((job) => handle("charge", job), options);
     jobs.collection(Refunds).work((job) => handle("refund", job), options);
+    jobs.collection(choreQueuesOf(api).Mails).work(() => {}, { concurrency: 150 });
   }
 
   #machineOf(name: string, onTimer: (id: string) => void) {
-    const build = this.#builds.get(name) ?? "first release";
-    return ordersOf(this.#releaseOf(name).mosaik, build === "version 2" ? 2 : 1, {
+    const build = this.buildOf(name);
+    return ordersOf(this.#releaseOf(name).mosaik, this.#versionOf(name), build === "reminders", {
+      bugs: [...this.bugs],
+      onThrow: () => this.#block(name, REBUILD_MS),
       onTimer,
       onStep: (id, steps) => {
         this.ledger.seen.add(`${build} runs version ${steps.at(-1)?.version}`);
         this.ledger.onStep(id, steps);
       },
     });
+  }
+
+  /** Blocks add up, because a process runs the rest of the current event before it pauses. */
+  #block(name: string, forMs: number): void {
+    const { machine: host } = this.sim.simulation.node(name);
+    const { life } = host;
+    const block = (host.isPaused ? this.#blocks.get(name) : undefined) ?? Promise.resolve();
+    const last: Promise<void> = block.then(async () => {
+      await this.sim.sleep(forMs);
+      if (host.life === life && this.#blocks.get(name) === last) host.resume();
+    });
+    this.#blocks.set(name, last);
+    host.pause();
+  }
+
+  #versionOf(name: string): 1 | 2 {
+    return ["version 2", "reminders"].includes(this.buildOf(name)) ? 2 : 1;
   }
 
   #releaseOf(name: string): Release {

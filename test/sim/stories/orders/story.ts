@@ -6,7 +6,8 @@ import { story } from "../story.ts";
 import type { StorySim } from "../story-sim.ts";
 import { FINAL, type History, type Outcomes } from "./ledger.ts";
 import { Load } from "./load.ts";
-import { CURRENT, type Member, type Release, Service } from "./service.ts";
+import { MISTAKES } from "./mistakes.ts";
+import { CURRENT, type Member, PATIENT, type Release, Service } from "./service.ts";
 
 /** What every run must have seen. */
 const CASES = [
@@ -20,7 +21,6 @@ const CASES = [
 ];
 const OPEN_STATES = ["blocked", "delayed", "waiting", "running"] as const;
 const SETTLE_MS = 90_000;
-const PATIENT = { timeoutMs: 30_000 };
 
 /** @param first - the mosaik that the service starts with */
 export async function runOrders(sim: StorySim, first: Release = CURRENT): Promise<void> {
@@ -29,7 +29,7 @@ export async function runOrders(sim: StorySim, first: Release = CURRENT): Promis
   const hosts = service.nodes.map(({ name }) => sim.simulation.node(name).machine);
   for (const host of hosts) host.setDrift(Math.round((2 * sim.random() - 1) * DRIFT_PPM_MAX));
   const load = new Load(service);
-  for (const phase of [deploy, crashAndPartition, skewClocks, compact, restore]) {
+  for (const phase of [deploy, ...service.shuffled(MISTAKES), crashAndPartition, skewClocks, compact, restore]) {
     sim.simulation.trace.add("sim", `starts the phase ${phase.name}`);
     await phase(service, load);
     await check(service);
@@ -48,7 +48,7 @@ async function deploy(service: Service, load: Load): Promise<void> {
   await load.during(async () => {
     await sim.until(() => ledger.seen.has("refundEnded in version 1"), { withinMs: 60_000 });
     for (const build of ["new mosaik", "version 2"] as const)
-      for (const node of shuffled(service, service.nodes)) {
+      for (const node of service.shuffled(service.nodes)) {
         await service.deploy(node, build);
         await sim.sleep(sim.random() * 2_000);
       }
@@ -79,7 +79,7 @@ async function crashAndPartition(service: Service, load: Load): Promise<void> {
   const crash = (node: Member) => service.restart([node], { downMs: sim.random() * 4_000 });
   await load.during(async () => {
     for (const moment of ["timer", "report"] as const)
-      for (const fault of shuffled(service, [crash, isolate])) {
+      for (const fault of service.shuffled([crash, isolate])) {
         const { leaderships } = sim.simulation.invariants;
         const victim = await service.next(moment);
         await sim.sleep(sim.random() * 4);
@@ -211,11 +211,6 @@ async function lead(member: Member): Promise<Member> {
 
 function untilRefunded(service: Service, id: string, withinMs: number): Promise<void> {
   return service.sim.until(() => service.provider.countOf("refund", id) > 0, { withinMs });
-}
-
-function shuffled<T>({ sim }: Service, items: readonly T[]): T[] {
-  const places = new Map(items.map((item) => [item, sim.random()]));
-  return [...items].sort((a, b) => (places.get(a) as number) - (places.get(b) as number));
 }
 
 story("each order ends in one final state, through a deploy, faults and a restore", runOrders);
