@@ -361,6 +361,28 @@ tests:
               summary: "The clocks of b and a peer differ by 40s"
               description: "Nodes reject each other if their clocks differ by more than 50 seconds. Synchronize both clocks with NTP."
 
+  - name: one heap stays short until data is deleted, and another has a single peak
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_heap_used_bytes{network="shop",instance="a"}', values: "400x4 800x9 300x10" }
+      - { series: 'mosaik_heap_limit_bytes{network="shop",instance="a"}', values: "1000x25" }
+      - {
+          series: 'mosaik_problems{network="shop",instance="a",code="heap-full",level="advisory"}',
+          values: "_x5 1x9 stale",
+        }
+      - { series: 'mosaik_heap_used_bytes{network="shop",instance="b"}', values: "400x4 900x20" }
+      - { series: 'mosaik_heap_limit_bytes{network="shop",instance="b"}', values: "1000x25" }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: MosaikHeapFull, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: MosaikHeapFull
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a uses 80% of its heap after garbage collection"
+              description: "At 100% the process crashes, and so may all members with the same state. Restart one node at a time with a higher `--max-old-space-size`, then find what grows."
+      - { eval_time: 16m, alertname: MosaikHeapFull, exp_alerts: [] }
+
   - name: one database nears maxBytes until rows are deleted, and another the end of one volume
     interval: 1m
     input_series:

@@ -72,6 +72,8 @@ export interface DiscoveryService {
   readonly neighbourCount: number;
   /** The largest difference between the clocks of this node and any neighbour. */
   readonly clockOffsetMs: number;
+  /** True if some peer's clock seems to differ from ours. */
+  readonly isClockInDoubt: boolean;
   /** The peers that have stopped responding, but are still in the directory. */
   unreachablePeers(): readonly PeerEntry[];
   /**
@@ -156,6 +158,9 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     get clockOffsetMs() {
       return driver.clockOffsetMs;
+    },
+    get isClockInDoubt() {
+      return driver.isClockInDoubt;
     },
     unreachablePeers: () => driver.dialer.lostPeers().flatMap((id) => directory.get(id) ?? []),
     wasDroppedAsUnreachable: (id) => driver.catalog.record(id)?.state === "silenced",

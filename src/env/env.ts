@@ -33,6 +33,15 @@ export interface Timer {
   cancel(): void;
 }
 
+/** The part of the JavaScript heap that holds long-lived objects. */
+export interface HeapUsage {
+  /** Measured after the last full garbage collection. */
+  readonly usedBytes: number;
+  readonly limitBytes: number;
+  /** Increases with each new measurement. 0 until the first collection, so `usedBytes` may still include garbage. */
+  readonly collections: number;
+}
+
 /**
  * The only access to time, timers, randomness and other threads: `realEnv` in production, `VirtualWorld` in the
  * simulator. A lint test rejects any other access.
@@ -57,4 +66,8 @@ export interface Env {
    * memory is never short.
    */
   readonly isMemoryShort?: () => boolean;
+  /** Undefined in the simulator, Bun and Deno. */
+  readonly heapUsage?: (() => HeapUsage) | undefined;
+  /** Grows by the time that the monotonic clock misses while the host sleeps. Only differences have a meaning. */
+  readonly suspendedMs?: () => number;
 }

@@ -52,6 +52,8 @@ export const METRICS = {
     "",
     "Largest clock offset from a connected peer. Above 50 s, the nodes reject each other.",
   ),
+  heapUsed: gauge("heap_used_bytes", "", "Heap that this process used after its last full garbage collection."),
+  heapLimit: gauge("heap_limit_bytes", "", "Heap size at which this process crashes. `--max-old-space-size` sets it."),
 
   peersWithoutFirstSecret: gauge(
     "peers_without_first_secret",
@@ -233,7 +235,7 @@ export const METRICS = {
   queueOldestWaiting: gauge(
     "queue_oldest_waiting_seconds",
     "group, queue",
-    "Time since the oldest waiting job first became due. 0 if no job is waiting.",
+    "Time since the oldest waiting job first became due. 0 if none waits. A job is `delayed` until its retry.",
   ),
   queueLag: gauge(
     "queue_lag_items",

@@ -62,7 +62,7 @@ test("the queues of a hidden group are left out, and queues are read once per sc
     isPaused: false,
     oldestWaitingMs: 5,
     attempts: { done: 0, failed: 0 },
-    problems: { "failed-jobs": 0, "queue-full": 0, "schedule-stopped": 0 },
+    problems: { "failed-jobs": 0, "queue-failing": 0, "queue-full": 0, "schedule-stopped": 0 },
   };
   const metrics = metricsWith({ stats, statsOfEach: new Map() });
   metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockStats: [] }, () => {

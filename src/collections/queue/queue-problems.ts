@@ -1,9 +1,10 @@
 import type { ProblemReporter } from "../../env/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
+import type { AttemptMonitor } from "./attempt-monitor.ts";
 import type { StoppedSchedule } from "./task-host.ts";
 
-export const QUEUE_PROBLEMS = ["failed-jobs", "queue-full", "schedule-stopped"] as const;
+export const QUEUE_PROBLEMS = ["failed-jobs", "queue-failing", "queue-full", "schedule-stopped"] as const;
 export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
 
 /**
@@ -15,6 +16,8 @@ const FULL = { from: 0.8, until: 0.7 } as const;
 const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
 /** Failed jobs that use less than this share of the limit are not reported, because deleting them would hardly help. */
 const FAILED_SHARE_MIN = 1 / 32;
+/** A queue is failing after this many failed attempts, and this long, without a success. */
+export const FAILING = { attempts: 5, afterMs: 300_000 } as const;
 /** The most problems of one code in one group, so that they leave room for the node's others. */
 const REPORTED_MAX = 16;
 
@@ -24,6 +27,7 @@ export interface QueueProblemsOptions {
   /** The `maxBytes` of the queues, as this process has defined them. */
   readonly limits: ReadonlyMap<string, number>;
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
+  readonly attempts: AttemptMonitor;
 }
 
 /**
@@ -40,6 +44,7 @@ export class QueueProblems {
   /** The queues that have each problem. */
   readonly #open: Record<QueueProblem, ReadonlyMap<string, string>> = {
     "failed-jobs": NONE,
+    "queue-failing": NONE,
     "queue-full": NONE,
     "schedule-stopped": NONE,
   };
@@ -54,8 +59,11 @@ export class QueueProblems {
 
   /** Called once per second while the member is online. */
   check(state: CollectionsState): void {
+    const { problems, attempts } = this.#options;
+    const failing = attempts.check(state);
     if (state.queues.size === 0) return this.stop();
-    const { problems } = this.#options;
+    for (const [name, text] of this.#replace("queue-failing", this.#failingQueues(failing)))
+      problems.begin("queue-failing", name, text);
     for (const [name, text] of this.#replace("failed-jobs", this.#failedJobs(state)))
       problems.begin("failed-jobs", name, text);
     for (const [name, text] of this.#replace("queue-full", this.#fullQueues(state)))
@@ -104,6 +112,14 @@ export class QueueProblems {
       messages.set(name, `${text}: retry those that no \`Rejection\` has ended with \`${retry}\`. ${drop}`);
     }
     return messages;
+  }
+
+  #failingQueues(names: readonly string[]): Map<string, string> {
+    const messageOf = (name: string): string => {
+      const text = `attempts keep failing in queue \`${name}\` of group \`${this.#options.group}\`, and none has succeeded for ${FAILING.afterMs / 60_000} minutes or more`;
+      return `${text}: find the error in the workers' logs, and pause the queue while you fix it`;
+    };
+    return new Map(names.map((name) => [name, messageOf(name)]));
   }
 
   #fullQueues({ queues }: CollectionsState): Map<string, string> {

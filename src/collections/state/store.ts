@@ -13,6 +13,7 @@ import {
   type LifetimeChange,
 } from "./lifetime-codec.ts";
 import { collectionBytes } from "./memory-costs.ts";
+import type { EndedAttempt } from "./queue/attempts.ts";
 
 /** A change to an item, for watchers. */
 export interface ItemChange {
@@ -100,6 +101,8 @@ export abstract class Store {
   client: Client = NO_CLIENTS;
   /** The lock that the command being applied requires. See `ClientLease.claim`. */
   claim: number | undefined;
+  /** For monitoring. Not part of the replicated state, and a layer has none. */
+  attemptObserver: ((attempt: EndedAttempt) => void) | undefined;
 
   /** The group's memory limit in bytes. A layer has none, so nothing is dropped there to make room. */
   get bytesMax(): number {

@@ -17,6 +17,8 @@ const REFUSED_MAX = 32;
 const AGE_MS_MAX = LIMITS.clockDriftMsMax / 2;
 /** An entry that a neighbour signs while the link is up is here within this time, and `sweep` has seen it. */
 const NEW_ENTRY_AGE_MS_MAX = 3_000;
+/** Long enough for two more entries of a peer whose clock is ahead. */
+const REFUSAL_COUNTS_MS = 120_000;
 const NEVER: EntryVersion = { startMs: 0, updateMs: 0 };
 
 export interface ClockDriftInit {
@@ -49,12 +51,14 @@ interface NeighbourClock {
  * The node whose clock is behind rejects the entries of the other one, and does not list it. The problem `clock`
  * explains why.
  *
- * Hellos carry the clock, so both ends can report it. A clock that jumps ahead is detected only on the next new link.
+ * Hellos carry the clock, so both ends can report it. A later jump shows here only on the next new link, so
+ * each node also watches its own clock (`ClockJumps`).
  */
 export class ClockDrift {
   readonly #init: ClockDriftInit;
   readonly #wrong = new Map<PeerId, WrongClock>();
   readonly #neighbours = new Map<PeerId, NeighbourClock>();
+  #lastRefusedMs = Number.NEGATIVE_INFINITY;
 
   constructor(init: ClockDriftInit) {
     this.#init = init;
@@ -63,6 +67,11 @@ export class ClockDrift {
   /** The largest difference to the clock of a neighbour. */
   get offsetMs(): number {
     return Math.max(0, ...[...this.#neighbours.values()].map(({ aheadMs }) => Math.abs(aheadMs)));
+  }
+
+  /** True if some peer's clock seems to differ from ours. Only a hint, because rejected entries are not verified. */
+  get isInDoubt(): boolean {
+    return this.offsetMs > AGE_MS_MAX || Math.abs(this.#init.wallMs() - this.#lastRefusedMs) < REFUSAL_COUNTS_MS;
   }
 
   /**
@@ -95,6 +104,7 @@ export class ClockDrift {
 
   /** Records that an entry of this peer was rejected because it is signed too far in our future. */
   onRefused(id: PeerId, version: EntryVersion): void {
+    this.#lastRefusedMs = this.#init.wallMs();
     const refused = this.#wrong.get(id)?.refused;
     if (refused === undefined || refused.some((each) => compareVersions(each, version) === 0)) return;
     refused.push(version);

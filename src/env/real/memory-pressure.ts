@@ -4,7 +4,7 @@ import { getHeapStatistics } from "node:v8";
 /** The rest is for the application, and for the garbage collector. */
 const USED_SHARE_MAX = 0.75;
 /** The part of V8's heap limit that only short-lived objects can use, at most. V8 does not report it. */
-const YOUNG_HEAP_BYTES = (Number.parseInt(process.versions.node, 10) < 23 ? 48 : 192) * 1024 * 1024;
+export const YOUNG_HEAP_BYTES = (Number.parseInt(process.versions.node, 10) < 23 ? 48 : 192) * 1024 * 1024;
 
 /** The memory of the container or host. It is read once, because that takes several system calls. */
 let limitBytes: number | undefined;

@@ -1,9 +1,10 @@
 import { randomBytes, randomInt } from "node:crypto";
-import { hostname } from "node:os";
+import { hostname, uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import { memoryUsage, versions } from "node:process";
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { type Clock, clockOf, type Env } from "../env.ts";
+import { heapUsage } from "./heap-usage.ts";
 import { isMemoryShort } from "./memory-pressure.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
 
@@ -61,7 +62,19 @@ export function realEnv(): Env {
     after: (delayMs, callback) => new SystemTimer(system, delayMs, callback),
     compute: (job) => job(),
     isMemoryShort,
+    heapUsage: isNodeRuntime() ? heapUsage : undefined,
+    suspendedMs,
   };
+}
+
+/** The host's uptime includes the time that it has slept. */
+function suspendedMs(): number {
+  try {
+    return uptime() * 1_000 - system.monotonicMs();
+  } catch {
+    // A sandbox may deny the call.
+    return 0;
+  }
 }
 
 /** False in Bun and Deno, which imitate Node. */

@@ -48,6 +48,7 @@ export class VirtualNode {
   #localAtRateUs = 0;
   #heldEvents = 0;
   #wallReads = 0;
+  #wallJumps = 0;
   #driftedTimers = 0;
 
   /** @internal Use `VirtualWorld.node`. */
@@ -111,6 +112,11 @@ export class VirtualNode {
   jumpWallClock(byMs: number): void {
     assert(Number.isSafeInteger(byMs), "a wall clock jumps by whole milliseconds");
     this.#wallOffsetMs += byMs;
+    this.#wallJumps++;
+  }
+
+  get wallJumps(): number {
+    return this.#wallJumps;
   }
 
   /** The sum of all jumps of the wall clock. */

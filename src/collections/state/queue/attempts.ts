@@ -35,6 +35,14 @@ export type AttemptOutcome =
   /** The attempt does not count, and the job keeps its place. */
   | { readonly type: "returned" };
 
+/** An attempt that has succeeded or failed. */
+export interface EndedAttempt {
+  readonly queue: string;
+  readonly job: JobRecord;
+  readonly outcome: Extract<AttemptOutcome, { readonly type: "done" | "failed" }>;
+  readonly isLast: boolean;
+}
+
 /** The size of an outcome's result or failure. */
 export function outcomeBytes(outcome: AttemptOutcome | undefined): number {
   return outcome?.type === "done"
@@ -139,13 +147,15 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
     if (isAwaited && !(fits && mayKeepResult(edit, job, result, registration)))
       return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
+    store.attemptObserver?.({ queue: queue.name, job, outcome, isLast: true });
     const ended = endJob(edit, job, { state: "done", result }, registration);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
   }
   const failure = withDetailIfRoom(edit, job, outcome.failure, registration.bytesMax);
-  if (outcome.isFinal || job.attempts >= attemptsMax(job, registration))
-    endJob(edit, job, { state: "failed", failure }, registration);
+  const isLast = outcome.isFinal || job.attempts >= attemptsMax(job, registration);
+  store.attemptObserver?.({ queue: queue.name, job, outcome, isLast });
+  if (isLast) endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
 }
 

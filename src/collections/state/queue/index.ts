@@ -2,6 +2,7 @@
 export {
   type AttemptOutcome,
   attemptsMax,
+  type EndedAttempt,
   HANDED_BACK,
   JOB_BACKOFF,
   lossOf,

@@ -1,0 +1,89 @@
+import type { Clock, Logger } from "../../env/index.ts";
+import { isReportQueue } from "../outbox/report-name.ts";
+import type { CollectionsState } from "../state/index.ts";
+import { type EndedAttempt, WORKER_LOST } from "../state/queue/index.ts";
+import { FAILING } from "./queue-problems.ts";
+
+/** The most jobs of lost workers that are named per second. Last attempts have a separate allowance. */
+const NAMED_MAX = 100;
+
+/** The failed attempts of a queue since its last success. */
+interface Streak {
+  readonly firstMs: number;
+  lastMs: number;
+  count: number;
+  /** The latest job that failed with attempts left. */
+  retriedId: string | undefined;
+}
+
+/**
+ * Follows how the attempts of all workers in a group end, as this member applies them. A worker cannot report its own
+ * death, and does not know whether the other workers succeed.
+ *
+ * It starts at the first `check`, so the log that a member replays at startup is not reported again.
+ */
+export class AttemptMonitor {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #group: string;
+  readonly #streaks = new Map<string, Streak>();
+  /** Lost attempts since the last `check`. */
+  #lost = { retried: 0, last: 0 };
+  readonly #observer = (attempt: EndedAttempt): void => this.#onEnded(attempt);
+
+  constructor(clock: Clock, logger: Logger, group: string) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#group = group;
+  }
+
+  /**
+   * Called once per second while the member is online.
+   *
+   * @returns the names of the failing queues
+   */
+  check(state: CollectionsState): readonly string[] {
+    // A snapshot has replaced the state, and may have skipped a success.
+    if (state.attemptObserver !== this.#observer) this.#streaks.clear();
+    state.attemptObserver = this.#observer;
+    this.#logUnnamed();
+    const nowMs = this.#clock.monotonicMs();
+    const failing: string[] = [];
+    for (const [name, { firstMs, lastMs, count, retriedId }] of this.#streaks) {
+      const queue = state.queues.get(name);
+      const awaitsRetry = retriedId !== undefined && queue?.entries.get(retriedId)?.hasEnded === false;
+      if (queue?.isPaused === true || (!awaitsRetry && nowMs - lastMs >= FAILING.afterMs)) this.#streaks.delete(name);
+      else if (count >= FAILING.attempts && (awaitsRetry ? nowMs : lastMs) - firstMs >= FAILING.afterMs)
+        failing.push(name);
+    }
+    return failing;
+  }
+
+  #onEnded(attempt: EndedAttempt): void {
+    const { queue, job, outcome, isLast } = attempt;
+    if (outcome.type === "done") return void this.#streaks.delete(queue);
+    if (outcome.failure.reason === WORKER_LOST.reason && !outcome.isFinal) this.#logLoss(attempt);
+    // A `Rejection` is the handler's answer, and `on-end-failed` covers the reports.
+    if (outcome.isFinal || isReportQueue(queue)) return;
+    const nowMs = this.#clock.monotonicMs();
+    const streak = this.#streaks.get(queue) ?? { firstMs: nowMs, lastMs: nowMs, count: 0, retriedId: undefined };
+    this.#streaks.set(queue, streak);
+    streak.lastMs = nowMs;
+    streak.count++;
+    if (!isLast) streak.retriedId = job.id;
+  }
+
+  /** Not throttled like a worker's warnings, because any of the worker's jobs may be the one that killed it. */
+  #logLoss({ queue, job, isLast }: EndedAttempt): void {
+    if (++this.#lost[isLast ? "last" : "retried"] > NAMED_MAX) return;
+    const text = "a job has failed because its worker died, froze or was disconnected";
+    const fields = { group: this.#group, queue, id: job.id, attempt: job.attempts };
+    this.#logger.warn(fields, isLast ? `${text}, and has no attempts left` : `${text}, and will be retried`);
+  }
+
+  #logUnnamed(): void {
+    const notLogged = Math.max(0, this.#lost.retried - NAMED_MAX) + Math.max(0, this.#lost.last - NAMED_MAX);
+    this.#lost = { retried: 0, last: 0 };
+    if (notLogged > 0) this.#logger.warn({ group: this.#group, notLogged }, "more jobs have lost their worker");
+  }
+}
