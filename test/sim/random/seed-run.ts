@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../../src/sim/report.ts";
-import { runScenario } from "../../../src/sim/simulate.ts";
+import { type Director, runScenario, type Scenario } from "../../../src/sim/simulate.ts";
 import { latestRelease, releaseOf } from "../../compat/builds/builds.ts";
+import { forbidFalseProblems } from "../invariants/false-problems.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
@@ -231,7 +232,11 @@ function traceInto(hash: Hash, keepTrace: boolean): { trace: string[]; onLine: (
 /** Runs a story under any seed. */
 export function runStory({ scenario, faults }: Story): SeedRunner {
   return async (seed, keepTrace) => {
-    const { report } = await runScenario(scenario, seed, faults, { keepTrace });
+    const checked: Scenario = (sim) => {
+      forbidFalseProblems((sim as Director).simulation);
+      return scenario(sim);
+    };
+    const { report } = await runScenario(checked, seed, faults, { keepTrace });
     return { ...report, core: undefined };
   };
 }

@@ -19,6 +19,8 @@ export interface Details {
   readonly dataBytes?: number;
   /** The timers that have fired, and the ends of their jobs that `onEnd` has reported. `failed` counts those that are overdue. */
   readonly reminders?: Readonly<Record<"timers" | "outcomes", Counts>>;
+  /** The codes of the problems that a member has had since it started. */
+  readonly problemCodes?: readonly string[];
   /** The client's requests since the start, by operation. */
   readonly requests?: Readonly<Record<string, Counts>>;
   /** How many of the failed requests overlapped a graceful restart, and no crash. */

@@ -106,3 +106,8 @@ test("timers and outcomes fail if they stop, or if one of them is overdue", () =
     "outcomes: 1 never reached the state machine",
   ]);
 });
+
+test("a problem that no restart explains fails the run, even if only one sample has it", () => {
+  const reporting = (seconds: number) => ({ problemCodes: seconds === 30 ? ["voter-lost", "timers-late"] : [] });
+  deepEqual(problemsOf(reporting, "member-1"), ["member-1 reported `timers-late`: see its log"]);
+});

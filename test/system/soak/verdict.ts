@@ -4,6 +4,7 @@
  * A busy group compacts its log every few minutes, but a quiet one only after hours, so even a trough rises with the quiet logs. The bound therefore
  * includes the entries that the logs have gained between the two troughs.
  */
+import { NEVER_WHEN_HEALTHY } from "../../support/never-when-healthy.ts";
 import { costOfEntries, GROWTH_MAX, type Measure, MIB, RSS_BYTES_MAX } from "./bounds.ts";
 import type { Counts, ProcessSample, Sample } from "./sample.ts";
 
@@ -67,7 +68,15 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
   }
   const lost = samplesOf("client", samples).at(-1)?.lostRequests ?? 0;
   if (lost > 0) problems.push(`graceful restarts lost ${lost} of the client's requests: see client.log`);
+  problems.push(...PROCESSES.flatMap((process) => falseProblemsOf(process, samples)));
   return { comparisons, counts, compactions: compactionsIn(samplesOf("member-0", samples)), problems };
+}
+
+function falseProblemsOf(process: string, samples: readonly Sample[]): string[] {
+  const codes = new Set(samplesOf(process, samples).flatMap(({ problemCodes = [] }) => problemCodes));
+  return NEVER_WHEN_HEALTHY.filter((code) => codes.has(code)).map(
+    (code) => `${process} reported \`${code}\`: see its log`,
+  );
 }
 
 function compactionsIn(samples: readonly ProcessSample[]): Record<string, number> {

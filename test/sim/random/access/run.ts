@@ -1,6 +1,7 @@
 import { LIMITS } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { OPERATOR_ACTS, type OperatorScene, requireTickets } from "./acts.ts";
 import { HAND_ADDRESS, HandPeer } from "./hand-peer.ts";
 import { Issuer } from "./issuer.ts";
@@ -34,6 +35,7 @@ export async function runAccess(
   { keepTrace }: { readonly keepTrace?: boolean } = {},
 ): Promise<AccessRunReport> {
   const simulation = new Simulation({ seed, keepTrace, virtualMsMax: VIRTUAL_MS_MAX });
+  forbidFalseProblems(simulation);
   const run = new AccessRun(simulation);
   let cause: unknown;
   let hasFailed = false;

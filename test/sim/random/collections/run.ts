@@ -2,6 +2,7 @@ import { assert, type SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import type { Build } from "../../../compat/builds/builds.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { drawRegions } from "../regions.ts";
 import { AccountUsage, Transfers } from "./accounts.ts";
 import { BurstUsage, WatchedBursts } from "./bursts.ts";
@@ -39,6 +40,7 @@ export interface CollectionsRunOptions {
  */
 export async function runCollections(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  forbidFalseProblems(simulation);
   drawRegions(simulation);
   const run = new CollectionsRun(simulation, options.release);
   let cause: unknown;

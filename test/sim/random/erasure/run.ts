@@ -3,6 +3,7 @@ import { type CollectionGroup, defineList, defineMap, definePriorityQueue } from
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type CollectionsRunContext, type Home, isAlive } from "../collections/client.ts";
 import { isolate } from "../collections/episodes.ts";
@@ -42,6 +43,7 @@ const PLACES: readonly Place[] = [
 
 export async function runErasure(seed: number, options: Pick<SimulationOptions, "keepTrace"> = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options, makeDisk: (random, onStep) => new FileDisk(random, onStep) });
+  forbidFalseProblems(simulation);
   const run = new ErasureRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())

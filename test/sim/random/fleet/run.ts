@@ -2,6 +2,7 @@ import { SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { expectService } from "../bare-majority.ts";
 import { Application } from "./application.ts";
 import { addGroup, closeLate, returnFromZero } from "./deploy-acts.ts";
@@ -39,6 +40,7 @@ export async function runFleet(seed: number, { release, ...options }: FleetOptio
   const hasFiles = plan.acts.some((act) => act.endsWith("-damaged"));
   const makeDisk: SimulationOptions["makeDisk"] = (random, onStep) => new FileDisk(random, onStep);
   const simulation = new Simulation({ seed, ...options, ...(hasFiles && { makeDisk }) });
+  forbidFalseProblems(simulation);
   // A second group is a violation only if the application can see it.
   simulation.invariants.allowRivals();
   const pods = new Pods(simulation, plan, new Images(simulation.random.fork("fleet-images"), release));

@@ -3,6 +3,7 @@ import type { CollectionGroup } from "../../../../src/collections/index.ts";
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Home, isAlive, untilClosed } from "../collections/client.ts";
 import { RENEW_EVERY_MS, serveWithBareMajority, takeEveryLock } from "../collections/liveness.ts";
@@ -33,6 +34,7 @@ export async function runGateway(
   options: CollectionsRunOptions = {},
 ): Promise<RunReport & { readonly calls: object }> {
   const simulation = new Simulation({ seed, ...options });
+  forbidFalseProblems(simulation);
   const run = new GatewayRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())

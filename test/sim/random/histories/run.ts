@@ -2,6 +2,7 @@ import { type SeededRandom, SimulationError } from "../../../../src/env/index.ts
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import { putBackup } from "../../disks/backups.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { expectService } from "../bare-majority.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage } from "../collections/client.ts";
 import { isolate } from "../collections/episodes.ts";
@@ -23,6 +24,7 @@ const WITHIN_MS = 60_000;
 /** Runs three members through one or two disasters. Each history must keep its writes, and tokens and terms must grow across all of them. */
 export async function runHistories(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  forbidFalseProblems(simulation);
   drawRegions(simulation);
   const run = new HistoryRun(simulation);
   const verdict = await simulation.world

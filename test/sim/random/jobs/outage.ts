@@ -1,6 +1,7 @@
 import { defineList, defineLocks, defineMap, defineQueue, MosaikError } from "../../../../src/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Client, type Home, pause } from "../collections/client.ts";
 import { Members } from "../collections/members.ts";
@@ -32,6 +33,7 @@ const Locks = defineLocks("locks");
 /** Every job fails for an hour, with faults at some point. Maps and locks must keep working, and afterwards the queue must drain and be fair. */
 export async function runOutage(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, virtualMsMax: 2 * OUTAGE_MS, ...options });
+  forbidFalseProblems(simulation, ["queue-failing"]);
   const run = new OutageRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())

@@ -3,6 +3,7 @@ import { startOf } from "../../../../src/groups/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import type { Build } from "../../../compat/builds/builds.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { type JobInvariantName, RunViolation } from "../../invariants/index.ts";
 import type { Home } from "../collections/client.ts";
 import { serveWithBareMajority, takeEveryLock } from "../collections/liveness.ts";
@@ -27,6 +28,7 @@ const DRAIN_MS = 120_000;
 /** Runs producers and workers on all members while links, nodes and disks fail. Then the faults end, and every job must end. */
 export async function runJobs(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  forbidFalseProblems(simulation);
   drawRegions(simulation);
   const run = new JobsRun(simulation, options.release);
   const verdict = await simulation.world

@@ -6,6 +6,7 @@ import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { expectService, pickExpendable } from "../bare-majority.ts";
 import { drawRegions } from "../regions.ts";
@@ -73,6 +74,7 @@ export async function runNodes(seed: number, options: NodeRunOptions = {}): Prom
     onTrace: options.onTrace,
     makeDisk: (random, onStep) => new FileDisk(random, onStep),
   });
+  forbidFalseProblems(simulation);
   drawRegions(simulation);
   simulation.keepsHistory = true;
   const run = new NodeRun(simulation, options.faultsMs ?? 20_000, options.style);

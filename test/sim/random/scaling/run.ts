@@ -1,5 +1,6 @@
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation, type SimulationOptions } from "../../../../src/sim/simulation.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { expectService } from "../bare-majority.ts";
 import { drawRegions } from "../regions.ts";
 import { Fleet, shuffled } from "./fleet.ts";
@@ -21,6 +22,7 @@ const ACTS: Readonly<Record<Act, (stage: ScalingStage) => Promise<void>>> = {
 /** Scales, restarts and stops a service on disk. The votes must follow its processes, and it must keep its writes and jobs. */
 export async function runScaling(seed: number, options: Omit<SimulationOptions, "seed"> = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
+  forbidFalseProblems(simulation);
   drawRegions(simulation);
   const plan = drawScalingPlan(simulation.random.fork("scaling-plan"));
   const fleet = new Fleet(simulation, plan);

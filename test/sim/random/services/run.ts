@@ -1,6 +1,7 @@
 import { LIMITS, type SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
+import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { WORLD_EPISODES, withMortal, withVictim } from "../nodes/episodes.ts";
 import type { Episode } from "../nodes/scene.ts";
@@ -32,6 +33,7 @@ export async function runServices(
   { keepTrace }: { readonly keepTrace?: boolean } = {},
 ): Promise<ServiceRunReport> {
   const simulation = new Simulation({ seed, keepTrace });
+  forbidFalseProblems(simulation);
   const run = new ServiceRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())
