@@ -11,6 +11,7 @@ const RUNNERS = new Map<string, run.SeedRunner>([
   ["collections", run.runSeedCollections],
   ["histories", run.runSeedHistories],
   ["erasure", run.runSeedErasure],
+  ["timers", run.runSeedTimers],
   ["sqlite", run.runSeedSqlite],
   ["sqlite-mixed", run.runSeedSqliteMixed],
   ["jobs", run.runSeedJobs],

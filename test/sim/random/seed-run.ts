@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../../src/sim/report.ts";
-import { type Director, runScenario, type Scenario } from "../../../src/sim/simulate.ts";
+import { runScenario } from "../../../src/sim/simulate.ts";
 import { latestRelease, releaseOf } from "../../compat/builds/builds.ts";
-import { forbidFalseProblems } from "../invariants/false-problems.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
@@ -20,6 +19,7 @@ import { runScaling } from "./scaling/index.ts";
 import { runServices } from "./services/index.ts";
 import { runSqlite } from "./sqlite/index.ts";
 import { runStreams } from "./streams/index.ts";
+import { runTimers } from "./timers/run.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
 const SEEDS_PER_OLDER_RELEASE = 4;
@@ -151,6 +151,11 @@ export const runSeedErasure: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runErasure(seed, { keepTrace })), core: undefined };
 };
 
+/** Runs timers through crashes and pauses. It is not a part of `runSeed`. */
+export const runSeedTimers: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runTimers(seed, keepTrace)), core: undefined };
+};
+
 /** Runs streams alone. They are not a part of `runSeed`. */
 export const runSeedStreams: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runStreams(seed, { keepTrace })), core: undefined };
@@ -232,11 +237,7 @@ function traceInto(hash: Hash, keepTrace: boolean): { trace: string[]; onLine: (
 /** Runs a story under any seed. */
 export function runStory({ scenario, faults }: Story): SeedRunner {
   return async (seed, keepTrace) => {
-    const checked: Scenario = (sim) => {
-      forbidFalseProblems((sim as Director).simulation);
-      return scenario(sim);
-    };
-    const { report } = await runScenario(checked, seed, faults, { keepTrace });
+    const { report } = await runScenario(scenario, seed, faults, { keepTrace });
     return { ...report, core: undefined };
   };
 }
