@@ -1,3 +1,4 @@
+import { withLazyKey } from "../collections/index.ts";
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import type { Gateways } from "./gateways.ts";
@@ -79,8 +80,10 @@ export class ClientConnection {
     }
     const answer = sender.send(text, options);
     if (kind === "write" && text) for (const listener of this.writeListeners) listener(answer);
-    const { position, result, accepted, sent, session } = await answer;
-    return { position, result: untagged(result) as R, accepted: untagged(accepted), sent, session };
+    const { position, result: json, accepted, idempotencyKeys, sent, session } = await answer;
+    const result = untagged(json) as R;
+    idempotencyKeys?.forEach((key, at) => void withLazyKey(jobAt(result as object, at), () => key));
+    return { position, result, accepted: untagged(accepted), sent, session };
   }
 
   /** The fields of a new request, except for its number. */
@@ -115,4 +118,9 @@ export class ClientConnection {
     await wait(this.env, timeoutMs, undefined, idle);
     this.isAborted = true;
   }
+}
+
+/** The result is a page of jobs, a job, or a transaction's preview of one. */
+function jobAt(result: object, at: number): object {
+  return Array.isArray(result) ? result[at] : "id" in result ? result : (result as { value: object }).value;
 }

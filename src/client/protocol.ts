@@ -23,6 +23,7 @@ export interface CallAnswer {
   readonly position?: number;
   readonly result?: unknown;
   readonly accepted?: unknown;
+  readonly idempotencyKeys?: readonly string[];
   readonly error?: Failure;
 }
 

@@ -55,6 +55,8 @@ export interface Answered<R = unknown> {
   readonly result: R;
   /** The value of an `update`, if the schema has stripped fields from it. Gateways before 0.8.0 do not send it. */
   readonly accepted?: unknown;
+  /** Those of the jobs in the result. Gateways before 0.11.0 do not send them. */
+  readonly idempotencyKeys?: readonly string[];
   /** When the call's request was first sent. */
   readonly sent: ClockReading;
   readonly session: string | undefined;
@@ -313,8 +315,16 @@ export class CallSender {
       batch.discard();
       this.#lengthMax = Math.min(this.#lengthMax, body.length) / 2;
     }
-    const failure = batch.receive(reply, (call, { position, result, accepted, error }) =>
-      this.#settle(call, { position, result, accepted, error, sent, session: fields.session } as CallAnswer),
+    const failure = batch.receive(reply, (call, { position, result, accepted, idempotencyKeys, error }) =>
+      this.#settle(call, {
+        position,
+        result,
+        accepted,
+        idempotencyKeys,
+        error,
+        sent,
+        session: fields.session,
+      } as CallAnswer),
     );
     if (isOpen) this.#lastFailure = failure;
     if (reply.isMisdirected) for (const call of calls) if (call.deadlineMs < Infinity) this.#giveUp(call);

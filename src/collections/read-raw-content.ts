@@ -2,8 +2,10 @@ import { type Env, tryWithin } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
 import { hiddenQueuesOf } from "./outbox/report-name.ts";
+import { idempotencyKeyOf } from "./queue/idempotency-key.ts";
+import { type JobSearch, type SlicedSearch, searchJobs } from "./queue/job-search.ts";
 import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
-import { type JobPage, jobItem, jobItems, SCHEDULES, scheduleItems } from "./queue/raw-job-items.ts";
+import { type JobPage, jobItem, jobItems, type KeyOfJob, SCHEDULES, scheduleItems } from "./queue/raw-job-items.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 
@@ -29,6 +31,8 @@ export interface Content {
   readonly queue?: QueueNumbers | undefined;
   /** The number of all schedules, if the `page` asks for them. */
   readonly schedules?: number;
+  /** Yields the `items` of a `search`. */
+  readonly search?: SlicedSearch | undefined;
 }
 
 export interface ContentRequest {
@@ -42,6 +46,8 @@ export interface ContentRequest {
   readonly known: number | undefined;
   /** Selects the jobs of a queue. */
   readonly page?: JobPage | undefined;
+  /** Replaces `key` and `page`. */
+  readonly search?: JobSearch | undefined;
 }
 
 /** Further items are omitted. Reading this many takes a fraction of a millisecond. */
@@ -52,8 +58,8 @@ const WAIT_MS = 20_000;
 /** @throws the reason of `signal`; `not-ready` if the member does not know its state */
 export async function readContent(
   env: Env,
-  member: Pick<CollectionsMember, "requireState" | "history" | "opened" | "until">,
-  { collection, key, known, page }: ContentRequest,
+  member: Pick<CollectionsMember, "requireState" | "history" | "opened" | "until" | "queues">,
+  { collection, key, known, page, search }: ContentRequest,
   signal: AbortSignal,
 ): Promise<Content> {
   if (collection === "") return listOf(member.requireState());
@@ -68,9 +74,11 @@ export async function readContent(
   const { history } = member;
   const queue = state.queues.get(collection);
   if (queue === undefined && page === undefined) return { ...contentOf(state, collection, key), history, opened };
+  const keyOf: KeyOfJob = (job) => idempotencyKeyOf(member.queues.options.group, collection, job);
   return {
-    ...contentOf(state, collection, key, 0),
-    items: queue === undefined ? [] : jobsOf(queue, key, page),
+    ...contentOf(state, collection, search === undefined ? key : undefined, 0),
+    items: queue === undefined || search !== undefined ? [] : jobsOf(queue, key, page, keyOf),
+    search: search && searchJobs(queue, { ...search, limit: Math.min(search.limit, ITEMS_MAX) }, keyOf),
     ...(page?.state === SCHEDULES && scheduleItems(queue, page, ITEMS_MAX)),
     queue: queueNumbers(state, collection, env.clock.wallMs()),
     history,
@@ -78,10 +86,15 @@ export async function readContent(
   };
 }
 
-function jobsOf(queue: QueueCollection, id: string | undefined, page: JobPage | undefined): Content["items"] {
+function jobsOf(
+  queue: QueueCollection,
+  id: string | undefined,
+  page: JobPage | undefined,
+  keyOf: KeyOfJob,
+): Content["items"] {
   if (id === undefined) return jobItems(queue, page ?? { state: "", offset: 0, limit: ITEMS_MAX }, ITEMS_MAX);
   const job = queue.entries.get(id);
-  return job === undefined ? [] : [jobItem(job, true)];
+  return job === undefined ? [] : [jobItem(job, true, keyOf)];
 }
 
 function listOf(state: CollectionsState): Content {

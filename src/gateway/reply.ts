@@ -38,9 +38,14 @@ export class ReplyBuilder {
     this.#bytes += text.length;
   }
 
-  /** @param result - from `encodeRead` */
-  setRead(index: number, position: number, result: string): void {
-    this.#answers[index] = `{"position":${position},"result":${result}}`;
+  /**
+   * @param result - from `encodeRead`
+   * @param idempotencyKeys - those of the jobs in the result, also encoded. They are sent next to it, so that the jobs
+   * that an older client returns keep their fields
+   */
+  setRead(index: number, position: number, result: string, idempotencyKeys: readonly string[]): void {
+    const keys = idempotencyKeys.length === 0 ? "" : `,"idempotencyKeys":[${idempotencyKeys.join(",")}]`;
+    this.#answers[index] = `{"position":${position},"result":${result}${keys}}`;
   }
 
   /** Gives the error to all calls before `end` that have no answer. */

@@ -21,6 +21,8 @@ export type ReadItem = ReturnType<typeof readItem>;
 const sentJob = object({
   state: text,
   key: optional(text),
+  /** Sent only if the request names the job, or is a search. Since 0.11.0. */
+  idempotencyKey: optional(text),
   priority: optionalFinite,
   attempts: number,
   worker: optional(text),
@@ -100,6 +102,8 @@ export const readCollection = object({
   queue: optional(queueReport),
   /** The number of all schedules, in the answer to a request for a page of them. Undefined if the member runs 0.3.0. */
   schedules: optional(number),
+  /** The number of all jobs that a search has found. Undefined if the member is older than 0.11.0. */
+  matched: optional(number),
 });
 
 /** Decodes a value with the default codec. Undefined if the collection has a custom codec. */

@@ -49,6 +49,16 @@ class Workers(ServerTest):
         until(lambda: (self.jobs.get(id) or {})["state"] == state)
         return self.jobs.get(id)
 
+    def test_get_has_the_idempotency_key_without_listing_it(self) -> None:
+        id = self.jobs.add("tea")
+        self.start(lambda job: job.idempotency_key)
+        key, job = self.jobs.result(id, timeout=30), self.jobs.get(id)
+        assert job is not None
+        self.assertEqual([job["idempotencyKey"], job.get("idempotencyKey"), job.get("other", 1)], [key, key, 1])
+        self.assertNotIn("idempotencyKey", {**job})
+        self.assertEqual(job, {**job})
+        self.assertRaises(KeyError, lambda: job["other"])
+
     def test_jobs_run_concurrently_and_write_once(self) -> None:
         def handle(job: Job[int]) -> int:
             barrier.wait()

@@ -1,5 +1,5 @@
 import type { Queue } from "../../index.ts";
-import { CliFailure, EXIT, failureOf } from "../../terminal/index.ts";
+import { CliFailure, EXIT, failureOf, oneLine } from "../../terminal/index.ts";
 import type { CliCall } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
@@ -45,6 +45,19 @@ export function clearJobs(call: ChangeCall, name: string, filter: Parameters<Any
   });
 }
 
+/** Succeeds if the queue is in that state already, so that a script can repeat it after an unknown outcome. */
+export function setPaused(call: ChangeCall, action: "pause" | "resume", name: string): Promise<number> {
+  return withQueue(call, name, async (queue) => {
+    const { result: isChanged } = await queue[action]({ signal: call.signals.asked });
+    const isPaused = action === "pause";
+    const { running } = queue.counts;
+    const queueText = `\`${oneLine(name)}\``;
+    const summary = isChanged ? `${action}d ${queueText}` : `${queueText} is ${isPaused ? "already" : "not"} paused`;
+    const rest = isPaused && running > 0 ? `; ${running} ${running === 1 ? "job is" : "jobs are"} still running` : "";
+    call.output.print({ changed: Number(isChanged), isPaused, running }, summary + rest);
+  });
+}
+
 /**
  * Retries the failed jobs that have one of `reasons`, or all. It selects them in this process's copy of the queue, so
  * the members' release does not matter.
@@ -87,7 +100,8 @@ function withQueue(call: ChangeCall, name: string, use: (queue: AnyQueue) => Pro
     await group.sync({ signal: call.signals.asked });
     // Values are never decoded here, because the application may have a codec.
     const queue = group.collection(defineQueue<unknown, unknown>(collection, { codec: AS_IS, keepDoneMs }));
-    if (!mayBeUsed && queue.schedules().length === 0 && Object.values(queue.counts).every((count) => count === 0))
+    const isEmpty = queue.schedules().length === 0 && Object.values(queue.counts).every((count) => count === 0);
+    if (!mayBeUsed && isEmpty && !queue.isPaused)
       throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
     await use(queue);
     return EXIT.done;

@@ -1,4 +1,6 @@
-import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
+import type { JobSearch } from "../../collections/index.ts";
+import { LIMITS } from "../../env/index.ts";
+import type { CollectionReader, QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
 import { CliFailure, EXIT, jsonText, oneLine, wrongUsage } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
 import type { CliCall } from "../cli-command.ts";
@@ -13,6 +15,7 @@ const GRACE_MS = 500;
 const LIMIT_MAX = 500;
 /** Longer values and messages are cut in a table. */
 const CELL_LENGTH_MAX = 48;
+const LABEL_WIDTH = 13;
 
 type JobsCall = CliCall<JobsOptions>;
 type ShownJob = ReturnType<typeof shownJob>;
@@ -24,25 +27,69 @@ interface Reading {
   readonly nameOf: (id: string) => string;
 }
 
+interface ReadQueue {
+  readonly queue: QueueReport;
+  readonly content: ReadCollection;
+  readonly jobs: readonly ShownJob[];
+  /** The members that are too old, if none gave a complete answer. */
+  readonly outdated: readonly string[];
+}
+
 export async function listJobs(call: JobsCall, group: string, name: string): Promise<number> {
   const { values, output } = call;
   const state = stateIn(values.state);
-  if (state === undefined && values.offset !== undefined) throw wrongUsage("`--offset` requires `--state`");
+  const filters = await filtersIn(values, group, name);
+  const isPaged = state !== undefined || filters !== undefined;
+  if (!isPaged && values.offset !== undefined)
+    throw wrongUsage("`--offset` requires `--state`, `--key` or `--idempotency-key`");
   const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
-  const limit = integerOf("limit", values.limit, state === undefined ? 5 : 20, 1, LIMIT_MAX);
-  const request = { key: undefined, page: { state: state ?? "", offset, limit } };
-  const { queue, content, jobs } = await readQueue(call, group, name, request);
-  const total = state === undefined ? content.size : queue.counts[state as keyof QueueReport["counts"]];
+  const limit = integerOf("limit", values.limit, isPaged ? 20 : 5, 1, LIMIT_MAX);
+  const { queue, content, jobs } = await (filters === undefined
+    ? readQueue(call, group, name, { key: undefined, page: { state: state ?? "", offset, limit } })
+    : searchQueue(call, group, name, { ...filters, state, offset, limit }));
+  const { matched } = content;
+  const total = matched ?? (state === undefined ? content.size : queue.counts[state]);
   const left = Math.max(0, total - offset - jobs.length);
-  const nextOffset = state === undefined || left === 0 ? undefined : offset + jobs.length;
+  const nextOffset = !isPaged || left === 0 ? undefined : offset + jobs.length;
   const tables = [queueTable([{ ...queue, name: `${group}/${name}` }])];
   const nowMs = Date.now();
   const rows = jobs.map((job) => rowOf(job, nowMs));
   if (rows.length > 0) tables.push(table([["ID", "STATE", "WHEN", "ATTEMPTS", "VALUE", "FAILURE"], ...rows]));
-  output.print({ ...queue, jobs, nextOffset }, tables.join("\n\n"));
+  if (matched === 0) tables.push("no job matches. Ended jobs are only kept for a while");
+  output.print({ ...queue, jobs, matched, nextOffset }, tables.join("\n\n"));
   const next = nextOffset === undefined ? "`--state` to page through one state" : `\`--offset ${nextOffset}\``;
   if (left > 0 && !output.isJson) output.note(`${left} more ${left === 1 ? "job" : "jobs"}: pass ${next}`);
   return EXIT.done;
+}
+
+/** Reads `--key` and `--idempotency-key`. A name may look like a hash, so such a text is searched as both. */
+async function filtersIn(
+  { key, "idempotency-key": text }: JobsCall["values"],
+  group: string,
+  queue: string,
+): Promise<Pick<JobSearch, "key" | "hashOfName" | "hash"> | undefined> {
+  const max = LIMITS.collectionKeyBytesMax;
+  for (const [option, given] of Object.entries({ key, "idempotency-key": text })) {
+    const bytes = Buffer.byteLength(given ?? " ");
+    if (bytes === 0 || bytes > max) throw wrongUsage(`\`--${option}\` must have 1 to ${max} bytes, got ${bytes}`);
+  }
+  if (text === undefined) return key === undefined ? undefined : { key };
+  const { idempotencyKeyOfName } = await import("../../collections/index.ts");
+  const hash = /^[0-9a-f]{32}$/i.test(text) ? text.toLowerCase() : undefined;
+  return { key, hashOfName: idempotencyKeyOfName(group, queue, text), hash };
+}
+
+/** @throws `CliFailure` as `readQueue`, or if every member would ignore the filters */
+async function searchQueue(call: JobsCall, group: string, name: string, search: JobSearch): Promise<ReadQueue> {
+  const read = await readQueue(call, group, name, { key: undefined, search }, ({ matched }) => matched !== undefined);
+  if (read.outdated.length === 0) return read;
+  const { outdated } = read;
+  throw new CliFailure(EXIT.no, "command-unsupported", tooOldText(outdated, "search for jobs"), { outdated });
+}
+
+function tooOldText(nodes: readonly string[], task: string): string {
+  const subject = `${oneLine(nodes.join(", "))} ${nodes.length === 1 ? "is" : "are"}`;
+  return `${subject} too old to ${task}: upgrade a member of the group to mosaik 0.11.0 or later`;
 }
 
 export async function listSchedules(call: JobsCall, group: string, name: string): Promise<number> {
@@ -67,7 +114,9 @@ export async function listSchedules(call: JobsCall, group: string, name: string)
 }
 
 export async function showJob(call: JobsCall, group: string, name: string, id: string): Promise<number> {
-  const [job] = (await readQueue(call, group, name, { key: id })).jobs;
+  const hasKey = ({ items }: ReadCollection): boolean => items.every(({ job }) => job?.idempotencyKey !== undefined);
+  const { jobs, outdated } = await readQueue(call, group, name, { key: id }, hasKey);
+  const [job] = jobs;
   if (job === undefined) {
     const text = `job not found in \`${group}/${name}\`: check the ID. Ended jobs are only kept for a while`;
     throw new CliFailure(EXIT.no, "not-there", text);
@@ -80,6 +129,7 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
     state: job.state,
     value: valueText(job),
     key: job.key,
+    idempotency: job.idempotencyKey,
     priority: job.priority,
     attempts: job.attempts,
     worker: job.worker,
@@ -95,11 +145,14 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
     data: jsonOf(failure?.data),
   };
   const lines = Object.entries(fields).flatMap(([label, text]) =>
-    text === undefined ? [] : [`${label.padEnd(10)}${oneLine(String(text))}`],
+    text === undefined ? [] : [`${label.padEnd(LABEL_WIDTH)}${oneLine(String(text))}`],
   );
   // Every line of the stack is indented, so that none can pose as a field.
-  const stack = failure?.stack?.split("\n").map((line, at) => `${(at === 0 ? "stack" : "").padEnd(10)}${line}`) ?? [];
-  call.output.print(job, [...lines, ...stack].join("\n"));
+  const stack =
+    failure?.stack?.split("\n").map((line, at) => `${(at === 0 ? "stack" : "").padEnd(LABEL_WIDTH)}${line}`) ?? [];
+  const isOutdated = outdated.length > 0;
+  call.output.print({ ...job, outdated: isOutdated ? outdated : undefined }, [...lines, ...stack].join("\n"));
+  if (isOutdated && !call.output.isJson) call.output.note(tooOldText(outdated, "report the idempotency key"));
   return EXIT.done;
 }
 
@@ -108,8 +161,9 @@ async function readQueue(
   call: JobsCall,
   group: string,
   collection: string,
-  request: { readonly key: string | undefined; readonly page?: { state: string; offset: number; limit: number } },
-): Promise<{ readonly queue: QueueReport; readonly content: ReadCollection; readonly jobs: readonly ShownJob[] }> {
+  request: Pick<Parameters<CollectionReader["readCompletely"]>[0], "key" | "page" | "search">,
+  isComplete: (content: ReadCollection) => boolean = () => true,
+): Promise<ReadQueue> {
   const { weak, typed } = call.values;
   const { storedValue } = await import("../../inspection/index.ts");
   const survey = await inspectNetwork(call, GRACE_MS);
@@ -117,8 +171,9 @@ async function readQueue(
     const reader = survey.reader(group, call.settings.groupSecret);
     // Any member can serve the read, but only those that have opened the queue know its codec.
     const definitions = await reader.definitions(collection, call.signals.asked);
-    const content = await reader.read(
+    const { content, outdated } = await reader.readCompletely(
       { ...request, collection, isCurrent: !weak, known: undefined },
+      isComplete,
       call.signals.asked,
     );
     const kind = content.kind ?? definitions.find((one) => one?.kind !== undefined)?.kind;
@@ -126,7 +181,7 @@ async function readQueue(
     const hasCodec = [content.opened, ...definitions].some((one) => one?.hasCodec === true);
     const reading = { hasCodec, isTyped: typed, decode: storedValue, nameOf: (id: string) => reader.nameOf(id) };
     const jobs = content.items.flatMap((item) => (item.job === undefined ? [] : [shownJob(item, item.job, reading)]));
-    return { queue, content, jobs };
+    return { queue, content, jobs, outdated };
   } catch (error) {
     throw readFailureOf(error, group, weak, survey.adviceIfRefused);
   } finally {

@@ -3,12 +3,14 @@ import { wrongUsage } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { durationMs } from "../settings.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
-import { changeJobs, clearJobs, retryFailedJobs } from "./jobs-change.ts";
+import { changeJobs, clearJobs, retryFailedJobs, setPaused } from "./jobs-change.ts";
 import { listJobs, listSchedules, showJob, stateIn } from "./jobs-read.ts";
 
 const OPTIONS = {
   state: { type: "string", value: "NAME", help: "list, delete: only jobs in this state, such as done" },
-  limit: { type: "string", value: "20", help: "rows to print (default: 20; 5 for list without --state)" },
+  key: { type: "string", value: "KEY", help: "list: only jobs with this key" },
+  "idempotency-key": { type: "string", value: "KEY", help: "list: only jobs with this name from emit, or this hash" },
+  limit: { type: "string", value: "20", help: "rows to print (default: 20; 5 per state for list without a filter)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
   reason: {
@@ -25,11 +27,13 @@ const OPTIONS = {
 export type JobsOptions = typeof OPTIONS;
 
 const ACTIONS: Readonly<Record<string, readonly (keyof JobsOptions)[]>> = {
-  list: ["state", "limit", "offset", "weak", "typed"],
+  list: ["state", "key", "idempotency-key", "limit", "offset", "weak", "typed"],
   show: ["weak", "typed"],
   retry: ["failed", "reason", "dry-run"],
   cancel: [],
   delete: ["failed", "state", "older-than"],
+  pause: [],
+  resume: [],
   schedules: ["limit", "offset", "weak"],
   unschedule: [],
 };
@@ -38,11 +42,12 @@ export const jobs = defineCommand({
   name: "jobs",
   parameters: "ACTION GROUP/QUEUE [ID]...",
   choices: Object.keys(ACTIONS),
-  summary: "lists, shows, retries, cancels or deletes jobs",
+  summary: "finds, retries, cancels or deletes jobs, or pauses a queue",
   details: `
 \`list\` and \`show\` print jobs. \`retry\` runs failed (even rejected), cancelled or delayed jobs now.
-\`cancel\` stops jobs, even running ones, and \`delete\` also removes them. \`schedules\`
-lists schedules, and \`unschedule\` removes them. To write, it first downloads the group's state.
+\`cancel\` stops jobs, even running ones, and \`delete\` also removes them. After \`pause\`, no job
+starts until \`resume\`, but running ones continue. \`schedules\` lists schedules, and \`unschedule\`
+removes them. To write, it needs the \`write\` role, and first downloads the group's state.
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 the outcome is unknown.`,
   example: "mosaik jobs list shop/mail --state failed",
   usesNetwork: true,
@@ -51,7 +56,9 @@ Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 th
     const [action = "", name = "", ...ids] = call.arguments;
     const allowed = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
     if (allowed === undefined)
-      throw wrongUsage("ACTION must be `list`, `show`, `retry`, `cancel`, `delete`, `schedules` or `unschedule`");
+      throw wrongUsage(
+        "ACTION must be `list`, `show`, `retry`, `cancel`, `delete`, `pause`, `resume`, `schedules` or `unschedule`",
+      );
     const given = (Object.keys(OPTIONS) as (keyof JobsOptions)[]).filter(
       (one) => (call.values[one] ?? false) !== false,
     );
@@ -69,9 +76,9 @@ Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 th
       if (id !== undefined) throw wrongUsage("`list` takes no ID: use `mosaik jobs show` for one job");
       return listJobs(call, group, queue);
     }
-    if (action === "schedules") {
-      if (id !== undefined) throw wrongUsage("`schedules` takes no ID");
-      return listSchedules(call, group, queue);
+    if (action === "schedules" || action === "pause" || action === "resume") {
+      if (id !== undefined) throw wrongUsage(`\`${action}\` takes no ID, because it applies to the whole queue`);
+      return action === "schedules" ? listSchedules(call, group, queue) : setPaused(call, action, name);
     }
     if (action === "show") {
       if (id === undefined || ids.length > 1) throw wrongUsage("`show` takes exactly one ID");

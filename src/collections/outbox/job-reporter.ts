@@ -1,5 +1,6 @@
 import { backoffMs, MosaikError, tryWithin, withTimeout } from "../../env/index.ts";
 import { type AnyMachine, DRAINS_QUEUE, type Group, type GroupInternals, tagOf } from "../../groups/index.ts";
+import { withLazyKey } from "../queue/lazy-key.ts";
 import type { QueueParts } from "../queue/options.ts";
 import type { Job, JobFailure } from "../queue/types.ts";
 import { Warnings } from "../queue/warnings.ts";
@@ -11,10 +12,13 @@ import { markOf, type ReportQueue } from "./report-queue.ts";
 
 /**
  * How a job has ended. `failure.reason` can also be `deleted`. A cancelled or deleted job may still have had its
- * effect.
+ * effect. `idempotencyKey` is as in `JobInfo`, but a deleted job lacks it.
  */
 export type EndedJob<Value, Result> = Readonly<
-  { id: string; value: Value } & ({ ok: true; result: Result } | { ok: false; failure: JobFailure })
+  { id: string; value: Value; idempotencyKey?: string } & (
+    | { ok: true; result: Result }
+    | { ok: false; failure: JobFailure }
+  )
 >;
 
 export type Report = Job<Uint8Array, void, ReportProgress>;
@@ -155,8 +159,11 @@ export class JobReporter {
     const { queue, parts } = this.#options;
     const job = queue.jobs.get(id);
     if (job === undefined) return { id, value: parts.values.decode(textOf(value)), ok: false, failure: DELETED };
-    if (job.state === "done") return { id, value: job.value, ok: true, result: job.result };
-    return { id, value: job.value, ok: false, failure: job.failure as JobFailure };
+    const end: EndedJob<unknown, unknown> =
+      job.state === "done"
+        ? { id, value: job.value, ok: true, result: job.result }
+        : { id, value: job.value, ok: false, failure: job.failure as JobFailure };
+    return withLazyKey(end, () => job.idempotencyKey);
   }
 
   /**

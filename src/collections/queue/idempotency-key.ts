@@ -30,6 +30,16 @@ export function withMessageKey(group: string, queue: string, messageKey: string,
   return { job: { ...job, extras }, replaces };
 }
 
+/** The message key of a job that `emit` has named. Other systems store its hash, so it must never change. */
+export function messageKeyOfName(name: string): string {
+  return `named ${name}`;
+}
+
+/** The idempotency key of the jobs that `emit` has given this name. */
+export function idempotencyKeyOfName(group: string, queue: string, name: string): string {
+  return hash([group, queue, messageKeyOfName(name)]);
+}
+
 function hash(fields: readonly unknown[], value = ""): string {
   return createHash("sha256")
     .update(JSON.stringify(fields))

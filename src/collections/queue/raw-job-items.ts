@@ -16,6 +16,9 @@ export interface JobItem extends ContentItem {
   readonly job: object;
 }
 
+/** Returns a job's idempotency key, which may take a hash of its value. */
+export type KeyOfJob = (job: JobRecord) => string;
+
 /** Selects jobs by state. */
 export interface JobPage {
   /** Empty: each state. See also `SCHEDULES`. */
@@ -55,12 +58,16 @@ export function jobItems(queue: QueueCollection, { state, offset, limit }: JobPa
   return items;
 }
 
-/** @param isFull - adds the parts that may be large: progress, result, and a failure's stack and data */
-export function jobItem(record: JobRecord, isFull: boolean): JobItem {
+/**
+ * @param isFull - adds the parts that may be large: progress, result, and a failure's stack and data
+ * @param keyOf - adds the idempotency key
+ */
+export function jobItem(record: JobRecord, isFull: boolean, keyOf?: KeyOfJob): JobItem {
   const { id, value, position, state, priority, attempts, attempt, addedAtMs, endedAtMs, failure } = record;
   const job = {
     state,
     key: record.lane,
+    idempotencyKey: keyOf?.(record),
     priority,
     attempts,
     worker: attempt?.peer,

@@ -138,6 +138,11 @@ export type JobInfo<Value, Result, Progress> = Readonly<
     id: string;
     value: Value;
     key: string | undefined;
+    /**
+     * The key that the job's handler gets. It is computed when you read it, and is not enumerable, so a spread or
+     * `JSON.stringify` leaves it out. A client lacks it if its gateway is older than 0.11.0.
+     */
+    idempotencyKey?: string;
     priority: number;
     /** The attempts that have started, except for those that were postponed or handed back. */
     attempts: number;

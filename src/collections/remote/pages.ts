@@ -3,7 +3,7 @@ import type { Key } from "../keys.ts";
 import type { PageMethod } from "../remote-methods.ts";
 import { KeyedCollection } from "../state/index.ts";
 import { prefixFilterOf } from "../views/scan.ts";
-import { optionsOf, type RemoteCall, type Step } from "./calls.ts";
+import { keyOfJob, optionsOf, type RemoteCall, type Step } from "./calls.ts";
 import type { AnyView, Exposed } from "./exposed.ts";
 import type { RemoteHost } from "./host.ts";
 
@@ -33,7 +33,7 @@ export function planPage(
       }
     }
   }
-  return { type: "page", open };
+  return { type: "page", open, idempotencyKeyIn: source.methods.queue && keyOfJob };
 }
 
 /** A `scan` is an ordinary read, once the keys are sorted. For a large collection, that takes many event-loop ticks. */

@@ -1,7 +1,15 @@
 import { badOption, wrongCall } from "../../env/index.ts";
 import type { CollectionDefinition } from "../definition.ts";
 import { ATTEMPT_CALLS, planAttemptCall } from "./attempts.ts";
-import { type CallContext, checkAllowed, type Permissions, quoted, type RemoteCall, type Step } from "./calls.ts";
+import {
+  type CallContext,
+  checkAllowed,
+  keyOfJob,
+  type Permissions,
+  quoted,
+  type RemoteCall,
+  type Step,
+} from "./calls.ts";
 import { Exposed } from "./exposed.ts";
 import type { RemoteHost } from "./host.ts";
 import { LOCK_CALLS, RemoteLocks } from "./locks.ts";
@@ -73,6 +81,11 @@ export class RemoteCollections {
     add(exposed.methods.writes ?? {}, "write", (call, context) => writes.planWrite(call, context));
     if (lockRequestOf !== undefined) add(LOCK_CALLS, "write", (call, context) => locks.plan(call, context));
     if (queue === undefined) return methods;
+    add({ get: true }, "read", (call) => ({
+      type: "read",
+      read: () => exposed.read(call),
+      idempotencyKeyIn: keyOfJob,
+    }));
     const source = new TakeSource(host, queue);
     add({ take: true }, "write", (call, { caller }) => ({
       type: "task",

@@ -9,6 +9,7 @@ import {
   type CallContext,
   type Caller,
   checkAllowed,
+  keyOfJob,
   optionsOf,
   quoted,
   type RemoteCall,
@@ -70,7 +71,8 @@ export class RemoteWrites {
       for (const write of callsOf(writes)) operations.push(...this.#capture(write, caller, scope).request.operations);
       return exposed.preview(read, peek);
     };
-    return { type: "read", read: preview };
+    const idempotencyKeyIn = exposed.methods.queue && (({ value }: { value: object | undefined }) => keyOfJob(value));
+    return { type: "read", read: preview, idempotencyKeyIn };
   }
 
   /**

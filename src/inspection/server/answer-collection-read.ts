@@ -1,9 +1,11 @@
 import { Buffer } from "node:buffer";
+import type { JobSearch } from "../../collections/index.ts";
 import type { Credentials } from "../../discovery/index.ts";
 import { type Clock, LIMITS, MosaikError, type Scope } from "../../env/index.ts";
 import type { GroupRegistry, JoinedMember } from "../../groups/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
+import { decodeSearch } from "../collection-search.ts";
 import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
 import { decideOn } from "./inspector-gate.ts";
 
@@ -25,6 +27,8 @@ export interface ReadContent {
   readonly opened?: object;
   readonly queue?: object | undefined;
   readonly schedules?: number | undefined;
+  /** Yields after each slice of its work, and returns the items. */
+  readonly search?: Generator<void, Pick<ReadContent, "items"> & { readonly matched: number }, void> | undefined;
   readonly items: readonly {
     readonly key: string | number | bigint | undefined;
     readonly position: number;
@@ -42,7 +46,7 @@ export interface ReadableNode {
   readonly groups: Pick<GroupRegistry, "members">;
   readonly read: (
     group: UniqueId,
-    request: Omit<ReadRequest, "group" | "proof">,
+    request: Omit<ReadRequest, "group" | "proof"> & { readonly search?: JobSearch | undefined },
     signal: AbortSignal,
   ) => Promise<ReadContent | undefined>;
 }
@@ -77,10 +81,10 @@ export async function readFor(
   if (joined.member.file !== undefined)
     throw new ReadRefusal(REFUSAL.database, "the group is a SQLite database, so it has no collections");
   try {
-    const content = await node.read(group, request, signal);
+    const content = await node.read(group, { ...request, search: decodeSearch(request) }, signal);
     // A read may wait long for a change, and the inspector may be revoked meanwhile.
     await checkRole(joined, "member", shown, node);
-    if (content !== undefined) return textOf(content);
+    if (content !== undefined) return partsOf(content);
   } catch (error) {
     signal.throwIfAborted();
     if (!MosaikError.is(error)) throw error;
@@ -125,6 +129,19 @@ export async function checkRole(
   if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot validate tickets right now");
 }
 
+/**
+ * Each slice of a search sends a space, which JSON ignores. The node does other work between two parts, and the reader
+ * sees that it is still searching.
+ */
+function* partsOf(content: ReadContent): Generator<string, void, void> {
+  if (content.search === undefined) return yield* textOf(content);
+  for (;;) {
+    const slice = content.search.next();
+    if (slice.done) return yield* textOf({ ...content, ...slice.value });
+    yield " ";
+  }
+}
+
 /** Items that do not fit are left out. The reader knows them by `size`. */
 function* textOf({
   kind,
@@ -134,9 +151,10 @@ function* textOf({
   opened,
   queue,
   schedules,
+  matched,
   items,
-}: ReadContent): Generator<string, void, void> {
-  let part = `${JSON.stringify({ version: 1, kind, position, history, size, opened, queue, schedules }).slice(0, -1)},"items":[`;
+}: ReadContent & { readonly matched?: number }): Generator<string, void, void> {
+  let part = `${JSON.stringify({ version: 1, kind, position, history, size, opened, queue, schedules, matched }).slice(0, -1)},"items":[`;
   let bytes = part.length;
   let isFirst = true;
   for (const { key, value, ...others } of items) {

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast, overload
 
-from ._connection import Connection
+from ._connection import Answer, Connection
 from ._errors import MosaikError
 from ._locks import Lease
 from ._time import ms
@@ -32,8 +32,11 @@ class Collection:
         return f"<mosaik.{type(self).__name__} {self.name!r}>"
 
     def _read(self, method: str, *args: Any) -> Any:
+        return self._ask(method, *args).result
+
+    def _ask(self, method: str, *args: Any) -> Answer:
         check_no_transaction(f"a transaction can read only single entries of maps and cells, but got `{method}`")
-        return self._connection.send([self.name, method, *args]).result
+        return self._connection.send([self.name, method, *args])
 
     def _write(self, method: str, *args: Any, lease: Lease | None = None, **fields: Any) -> Any:
         check_no_transaction(f"`{method}` would not be part of the transaction: write through the callback's argument")

@@ -14,6 +14,23 @@ from ._worker import Job, Worker
 V = TypeVar("V")
 
 
+class _JobInfo(dict[str, Any]):
+    """`idempotencyKey` can be looked up but is not an item, so `==`, `**job` and JSON are the same in every release."""
+
+    def __init__(self, fields: dict[str, Any], idempotency_key: str) -> None:
+        super().__init__(fields)
+        self._unlisted = {"idempotencyKey": idempotency_key}
+
+    def __missing__(self, name: str) -> str:
+        return self._unlisted[name]
+
+    def get(self, name: str, default: Any = None, /) -> Any:
+        return super().get(name, self._unlisted.get(name, default))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+
 class Queue(Collection, Generic[V]):
     def add(
         self,
@@ -33,8 +50,14 @@ class Queue(Collection, Generic[V]):
         return str(job["id"])
 
     def get(self, id: str) -> dict[str, Any] | None:
-        """The job's `state`, `value`, `result`, `failure` and more, with the names that they have in JavaScript."""
-        return cast("dict[str, Any] | None", self._read("get", id))
+        """The job's `state`, `value`, `result`, `failure` and more, with the names that they have in JavaScript.
+
+        `job["idempotencyKey"]` needs a gateway of 0.11.0 or later, and is not listed among the items.
+        """
+        answer = self._ask("get", id)
+        if answer.idempotency_keys:
+            return _JobInfo(answer.result, answer.idempotency_keys[0])
+        return cast("dict[str, Any] | None", answer.result)
 
     def result(self, id: str, *, timeout: float = math.inf) -> Any:
         """Waits through retries and outages until the job is done, and returns its result.
