@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { realEnv } from "../../../../src/env/index.ts";
-import { selectSoonest } from "../../../../src/groups/member/list-timers.ts";
+import { selectSoonest } from "../../../../src/groups/api/list-timers.ts";
 import type { TimerList } from "../../../../src/index.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
 import { alarms } from "../timers-kit.ts";

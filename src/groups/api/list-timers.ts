@@ -1,8 +1,8 @@
 import { type Env, mosaikError, tryWithin } from "../../env/index.ts";
-import type { Consistency, TimerList } from "../api/types.ts";
 import type { PendingTimer } from "../machine/timers.ts";
-import type { GroupMember } from "./group-member.ts";
-import { waitUntilCurrent } from "./wait-until-current.ts";
+import type { GroupMember } from "../member/group-member.ts";
+import { waitUntilCurrent } from "../member/wait-until-current.ts";
+import type { Consistency, TimerList } from "./types.ts";
 
 /** One event-loop tick scans this many timers. */
 const SCANNED_AT_ONCE = 4_096;
