@@ -1,3 +1,4 @@
+import type { Problem } from "../env/index.ts";
 import type { GroupStatus } from "../groups/index.ts";
 import { internalsOf, type Network } from "../network/index.ts";
 
@@ -71,11 +72,11 @@ export class NetworkHealth {
     this.#trackReadiness();
     const isDown = ({ name, state }: GroupStatus): boolean =>
       wanted.includes(name) && state !== "online" && !internalsOf(this.#network).isInService(name);
-    if (this.#hasPassed(wanted)) return groups.filter(isDown).map((group) => this.#describe(group));
+    if (this.#hasPassed(wanted)) return this.#describe(groups.filter(isDown), problems);
     const undeployed = this.#undeployedBesides(wanted);
     const isReady = undeployed.length > 0 && internalsOf(this.#network).isReadyWithout(undeployed);
     const isObstacle = (group: GroupStatus): boolean => (isReady ? isDown(group) : !undeployed.includes(group.name));
-    const obstacles = groups.filter(isObstacle).map((group) => this.#describe(group));
+    const obstacles = this.#describe(groups.filter(isObstacle), problems);
     return !isReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
   }
 
@@ -107,10 +108,9 @@ export class NetworkHealth {
 
   /** The groups that are offline now. */
   get offline(): readonly string[] {
-    return this.#network
-      .status()
-      .groups.filter(({ state }) => state !== "online")
-      .map((group) => this.#describe(group));
+    const { groups, problems } = this.#network.status();
+    const offline = groups.filter(({ state }) => state !== "online");
+    return this.#describe(offline, problems);
   }
 
   /**
@@ -132,9 +132,13 @@ export class NetworkHealth {
     this.#network.when.ready().then(check, check);
   }
 
-  #describe({ name, state }: GroupStatus): string {
+  #describe(groups: readonly GroupStatus[], problems: readonly Problem[]): readonly string[] {
     const internals = internalsOf(this.#network);
-    if (state !== "online" && internals.isOutdatedIn(name)) return `group ${name} rejects this node as too old`;
-    return `group ${name} ${internals.isCatchingUp(name) ? "is catching up" : WORDS[state]}`;
+    const ended = new Set(problems.filter(({ code }) => code === "ended").map(({ group }) => group));
+    return groups.map(({ name, state }) => {
+      if (state !== "online" && internals.isOutdatedIn(name)) return `group ${name} rejects this node as too old`;
+      if (state !== "closed" && ended.has(name)) return `group ${name} has halted on this node: see its log`;
+      return `group ${name} ${internals.isCatchingUp(name) ? "is catching up" : WORDS[state]}`;
+    });
   }
 }

@@ -249,7 +249,9 @@ export class Health {
     const reason = neededBuild ?? "the state machine failed";
     const text = `${reason}. This member still stores the log and votes, but cannot serve requests`;
     logger.error({ group, position, command, cause }, text);
-    problems.begin("ended", "machine", `group \`${group}\`: ${text}`, { isLogged: true });
+    // The error may contain the application's data, so only the log has it.
+    const hint = neededBuild === undefined ? ". Its log has the error" : "";
+    problems.begin("ended", "machine", `group \`${group}\`: ${text}${hint}`, { isLogged: true });
   }
 
   /**

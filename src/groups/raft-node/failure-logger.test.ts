@@ -10,7 +10,7 @@ it("logs a command's first failure immediately, and then its count once a minute
     const { command, times, position } = fields as Record<string, unknown>;
     lines.push([command, times, position]);
   };
-  const log = new FailureLogger({ ...silentLogger, warn }, "shop");
+  const log = new FailureLogger({ ...silentLogger, warn }, "shop", "failed");
   let position = 0;
   const fail = (command: string): void => {
     log.record({ index: 1, ordinal: 0, position: ++position, command, thrown: { cause: new Error("no buyer") } });
