@@ -139,6 +139,12 @@ const groupReport = object({
   /** The state machine version that the group uses. Since 0.7.0. */
   version: optional(number),
   /**
+   * The first of the `requiredCommandCount` commands that a build must have. Both are present with `version`, since
+   * 0.11.0.
+   */
+  requiredCommands: optional(texts),
+  requiredCommandCount: optional(number),
+  /**
    * A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the
    * switch. Since 0.7.0.
    */

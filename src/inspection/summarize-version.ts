@@ -6,6 +6,12 @@ export interface VersionSummary {
    * are older than 0.7.0.
    */
   readonly version?: number;
+  /**
+   * The commands that a build must have, out of `requiredCommandCount`. Both are missing without `version`, or if all
+   * members that answered are older than 0.11.0.
+   */
+  readonly requiredCommands?: readonly string[];
+  readonly requiredCommandCount?: number;
   /** Only while some member has a newer version. */
   readonly pendingVersion?: {
     readonly version: number;
@@ -28,11 +34,20 @@ export function summarizeVersion(
 ): VersionSummary {
   const version = leader?.version ?? Math.max(0, ...views.map((view) => view.version ?? 0));
   if (version === 0) return {};
+  const current = { version, ...requiredCommandsOf(views, version) };
   if (leader?.version === undefined) {
     const next = views.map((view) => view.pendingVersion?.version ?? 0).find((pending) => pending > version);
-    return next === undefined ? { version } : { version, pendingVersion: { version: next, waitsFor: [], inMs: null } };
+    return next === undefined ? current : { ...current, pendingVersion: { version: next, waitsFor: [], inMs: null } };
   }
-  if (leader.pendingVersion === undefined) return { version };
+  if (leader.pendingVersion === undefined) return current;
   const { version: next, waitsFor, inMs = null } = leader.pendingVersion;
-  return { version, pendingVersion: { version: next, waitsFor: waitsFor.map(nameOf).sort(), inMs } };
+  return { ...current, pendingVersion: { version: next, waitsFor: waitsFor.map(nameOf).sort(), inMs } };
+}
+
+/** The list only grows within a version, so the longest one is the latest. */
+function requiredCommandsOf(views: readonly GroupReport[], version: number): VersionSummary {
+  const lists = views.flatMap(({ version: own, requiredCommands, requiredCommandCount = 0 }) =>
+    own === version && requiredCommands !== undefined ? [{ requiredCommands, requiredCommandCount }] : [],
+  );
+  return lists.sort((a, b) => b.requiredCommandCount - a.requiredCommandCount)[0] ?? {};
 }

@@ -24,6 +24,10 @@ const STREAMS_MAX = 20;
 const LINKS_MAX = 10;
 /** `--json` has more of the nodes that a version waits for. */
 const AWAITED_MAX = 3;
+/** `--json` has more of a group's commands, and more locks. */
+const COMMANDS_MAX = 20;
+const LOCKS_MAX = 20;
+const LOCK_COLUMNS = ["LOCK", "KEY", "HOLDER", "HELD AT LEAST", "WAITING"];
 const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 const STREAM_COLUMNS = ["STREAM", "PRODUCERS", "CONSUMERS", "SENT", "MISSED"];
@@ -60,7 +64,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   );
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
-  if (groups.length > 0) parts.push(groupTable(groups));
+  if (groups.length > 0) parts.push(groupTable(clusterStatus));
   const databases = databasesOf(groups).map(({ name, bytes, copies }) => [
     name,
     sizeOf(bytes),
@@ -69,6 +73,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   if (databases.length > 0) parts.push(table([["DATABASE", "SIZE", "COPYING TO"], ...databases]));
   const { queues, unlisted } = queuesOf(groups);
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
+  if (groups.some(({ collections }) => (collections?.waiting ?? 0) > 0)) parts.push(lockTable(groups, atMs));
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (streams.length > 0) parts.push(streamTable(streams));
   if (nodes.length > 0) parts.push(nodeTable(clusterStatus, atMs));
@@ -87,9 +92,27 @@ export function verdictText({ verdict, summary, problems: { length } }: ClusterS
   return `${summary}, but ${length === 1 ? "1 problem needs" : `${length} problems need`} attention`;
 }
 
-function groupTable(groups: readonly GroupSummary[]): string {
-  if (groups.every(({ timers }) => timers === undefined)) return table([GROUP_COLUMNS, ...groups.map(groupRow)]);
-  return table([[...GROUP_COLUMNS, "TIMERS"], ...groups.map((group) => [...groupRow(group), `${group.timers ?? ""}`])]);
+function groupTable({ groups, nodes }: ClusterStatus): string {
+  const optional = [
+    ["TIMERS", ...groups.map(({ timers }) => `${timers ?? ""}`)],
+    ["REQUIRED COMMANDS", ...groups.map((group) => commandsText(group, nodes))],
+  ].filter(([, ...cells]) => cells.some((cell) => cell !== ""));
+  const rows = [GROUP_COLUMNS, ...groups.map(groupRow)];
+  return table(rows.map((row, at) => [...row, ...optional.map((column) => column[at] ?? "")]));
+}
+
+function commandsText(group: GroupSummary, nodes: readonly NodeSummary[]): string {
+  const { id, version, collections, database, requiredCommands, requiredCommandCount = 0 } = group;
+  if (version === undefined || collections !== null || database !== undefined) return "";
+  if (requiredCommands === undefined) {
+    const members = nodes.filter(({ hasAnswered, groups }) => hasAnswered && groups.some((one) => one.id === id));
+    const names = members.map(({ name }) => name);
+    return `unknown, needs mosaik 0.11.0 on ${namesText(names, "nodes")}`;
+  }
+  const shown = requiredCommands.slice(0, COMMANDS_MAX);
+  return (
+    shown.join(", ") + (requiredCommandCount > shown.length ? ` and ${requiredCommandCount - shown.length} more` : "")
+  );
 }
 
 function groupRow(group: GroupSummary): readonly string[] {
@@ -144,6 +167,25 @@ export function queueTable(queues: readonly QueueReport[]): string {
   ]);
   const titles = ["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())];
   return table([hasLag ? [...titles, "LAG"] : titles, ...rows]);
+}
+
+/** The locks with the most waiters. Nodes cut their lists too, but report the total of waiting calls. */
+function lockTable(groups: readonly GroupSummary[], atMs: number): string {
+  const locks = groups
+    .flatMap(({ name, collections }) => (collections?.locks ?? []).map((lock) => ({ ...lock, group: name })))
+    .filter(({ waiting }) => waiting > 0)
+    .sort((a, b) => b.waiting - a.waiting || a.sinceMs - b.sinceMs)
+    .slice(0, LOCKS_MAX);
+  const rows = locks.map(({ group, collection, key, holder, holders, sinceMs, waiting }) => [
+    `${group}/${collection}`,
+    key ?? "unknown before mosaik 0.3.0",
+    holders > 1 ? `${holder} and ${holders - 1} more` : holder,
+    lengthOf(atMs - sinceMs),
+    `${waiting}`,
+  ]);
+  const total = groups.reduce((sum, { collections }) => sum + (collections?.waiting ?? 0), 0);
+  const unlisted = total - locks.reduce((sum, { waiting }) => sum + waiting, 0);
+  return table([LOCK_COLUMNS, ...rows]) + (unlisted > 0 ? `\nand ${unlisted} more waiting for other locks` : "");
 }
 
 function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: ServiceSummary): readonly string[] {

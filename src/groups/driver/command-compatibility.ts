@@ -102,6 +102,14 @@ export class CommandCompatibility {
     return this.#agreedNames;
   }
 
+  /** What a build needs for the log that this member has applied, without mosaik's own commands. */
+  get required(): { readonly version: number; readonly requiredCommands: readonly string[] } | undefined {
+    const agreed = this.#options.raftNode()?.replica.agreed;
+    if (agreed === undefined) return undefined;
+    const requiredCommands = this.#options.isBuiltIn ? [] : agreed.commands.filter((name) => !isQueueName(name));
+    return { version: agreed.version, requiredCommands };
+  }
+
   /** The highest form that values of a new command may have. */
   get logForm(): ValueForm {
     return valueFormOf(this.#options.raftNode()?.duties.agreed);

@@ -27,6 +27,9 @@ const PEERS_MAX = 1_024;
 /** Collections that are listed in a report, and locks: of one group, and of all groups together. */
 const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
 
+/** The command names of all groups together, so that the report of a node with many groups fits in an answer. */
+const COMMANDS_MAX = 4_096;
+
 /** The collections of a group in numbers, without the times that a report has. */
 type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
   readonly locks: readonly (Omit<CollectionsReport["locks"][number], "sinceMs"> & { readonly position: number })[];
@@ -115,10 +118,11 @@ function reportProblem(
 export function reportGroup(joined: JoinedMember, node: ReportedNode, access: GroupAccess): GroupReport {
   const { id, name, member } = joined;
   const { history } = node;
-  const { health, raftNode } = member;
+  const { health } = member;
   const { voterCount: voters, votersConnected } = health;
   const common = { id, state: member.state, voters, isPair: health.isPair || undefined, votersConnected };
   if (!isShown(joined, access)) return common;
+  const { required } = member.compatibility;
   return {
     ...common,
     name,
@@ -134,7 +138,9 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     collections: reportCollections(id, node),
     database: reportDatabase(member),
     timers: member.timers?.size,
-    version: raftNode?.replica.agreed?.version,
+    version: required?.version,
+    requiredCommands: required?.requiredCommands.slice(0, Math.ceil(COMMANDS_MAX / node.groups.size)),
+    requiredCommandCount: required?.requiredCommands.length,
     pendingVersion: member.compatibility.pendingVersion,
   };
 }
