@@ -64,24 +64,21 @@ export function overviewOf(
   wallMs = 0,
 ): CollectionsOverview {
   const largest = new Ranking<Collection>(listedMax, (a, b) => b.size - a.size);
-  const locks = new Ranking<LockNumbers>(listedMax, (a, b) => b.waiting - a.waiting || a.token - b.token);
-  let lockCount = 0;
+  const locks: LockCollection[] = [];
   const hidden = hiddenQueuesOf(state);
   const queues = [...state.queues.values()].filter(({ name }) => !hidden.has(name));
   for (const collection of state.all) {
     if (hidden.has(collection.name)) continue;
     largest.add(collection);
-    if (!(collection instanceof LockCollection)) continue;
-    lockCount += collection.size;
-    for (const numbers of numbersOf(collection, listedMax, tokenBase)) locks.add(numbers);
+    if (collection instanceof LockCollection) locks.push(collection);
   }
   return {
     bytes: state.bytes,
     bytesMax,
     count: state.count - hidden.size,
     listed: largest.first.map(({ name, kind, size }) => ({ name, kind: KINDS[kind].name, entries: size })),
-    lockCount,
-    locks: locks.first,
+    lockCount: locks.reduce((count, { size }) => count + size, 0),
+    locks: firstLocks(locks, listedMax, tokenBase),
     waiting: state.lockWaiters,
     ...(queues.length > 0 && { queueCount: queues.length, queues: firstQueues(state, queues, listedMax, wallMs) }),
   };
@@ -101,19 +98,19 @@ function firstQueues(
   return ranking.first.map((queue) => queueNumbers(state, queue.name, wallMs));
 }
 
-/**
- * The most contended locks of one collection. They are ranked first, because computing statistics for every lock would
- * take far longer.
- */
-function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: number): Generator<LockNumbers, void, void> {
-  const ranking = new Ranking<SeenLock>(max, (a, b) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt);
-  for (const lock of all) ranking.add(lock);
-  for (const { key, holders, waiters } of ranking.first) {
+/** The locks are ranked first, because computing statistics for every lock would take far longer. */
+function firstLocks(collections: readonly LockCollection[], max: number, tokenBase: number): readonly LockNumbers[] {
+  const ranking = new Ranking<{ readonly collection: string; readonly lock: SeenLock }>(
+    max,
+    ({ lock: a }, { lock: b }) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt,
+  );
+  for (const { name: collection, all } of collections) for (const lock of all) ranking.add({ collection, lock });
+  const locks = ranking.first.flatMap(({ collection, lock: { key, holders, waiters } }) => {
     const [first] = holders.values();
-    if (first === undefined) continue;
+    if (first === undefined) return [];
     const { peer: holder, token: position } = first;
-    yield {
-      collection: name,
+    return {
+      collection,
       key: shortened(String(key)),
       holder,
       holders: holders.size,
@@ -121,7 +118,8 @@ function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: numbe
       position,
       waiting: waiters.size,
     };
-  }
+  });
+  return locks.sort((a, b) => b.waiting - a.waiting || a.token - b.token);
 }
 
 function shortened(key: string): string {
