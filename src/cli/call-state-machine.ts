@@ -15,13 +15,15 @@ import { tagged } from "../typed-json/index.ts";
 import type { CliCall } from "./cli-command.ts";
 import type { StateMachineOptions } from "./commands/state-machine.ts";
 import { readArgument } from "./read-argument.ts";
-import { tokensOf } from "./serve/serve-settings.ts";
+import { readTokens } from "./serve/serve-settings.ts";
 import { parseValue } from "./typed-json.ts";
 
 type Method = "query" | "execute";
 type Call = CliCall<StateMachineOptions>;
 
 const TOKEN_VARIABLE = "MOSAIK_HTTP_TOKEN";
+/** The limit of `mosaik/client`. */
+const TIMEOUT_MS_MAX = 60_000;
 /** The most characters of JSON that are printed for a result, or for the data of a rejection. */
 const PRINTED_LENGTH_MAX = 1_000_000;
 /** A name that needs no quotes. JSON's own words stay JSON. */
@@ -48,7 +50,7 @@ export async function callStateMachine(method: Method, call: Call): Promise<numb
     // A script may repeat a command that does not exit with 0.
     return isCut && method === "query" ? EXIT.no : EXIT.done;
   } catch (error) {
-    const failure = failureOfCall(error, group, shown);
+    const failure = failureOfCall(error, method, group, shown);
     // A command that a signal has stopped reports no error, but the user must not assume that nothing was applied.
     if (signals.asked.aborted && failure.exitCode === EXIT.unknown) output.note(`mosaik: ${failure.message}`);
     throw failure;
@@ -61,12 +63,17 @@ export async function callStateMachine(method: Method, call: Call): Promise<numb
 function connectToGateway({ values: { url }, settings }: Call): ReturnType<typeof connect> {
   if (url === undefined)
     throw wrongUsage("no gateway specified: pass `--url URL`, for a gateway that lists the group in `machines`");
-  if ((settings.given(`${TOKEN_VARIABLE}_FILE`) ?? settings.given(TOKEN_VARIABLE)) === undefined)
+  if (settings.timeoutMs < 1 || settings.timeoutMs > TIMEOUT_MS_MAX)
+    throw wrongUsage("`--timeout` must be from 1ms to 60s");
+  // The rules of `mosaik serve` do not apply, because a gateway's `authorize` may accept any token.
+  const [token] = readTokens(settings, TOKEN_VARIABLE)?.tokens ?? [];
+  if (token === undefined)
     throw wrongUsage(`no token specified: set ${TOKEN_VARIABLE}_FILE or ${TOKEN_VARIABLE} to a token of the gateway`);
-  const [token = ""] = tokensOf(settings, TOKEN_VARIABLE);
   try {
     return connect(url, { token });
-  } catch {
+  } catch (error) {
+    if (MosaikError.is(error, "bad-option") && error.details.option === "token")
+      throw wrongUsage(`the token in ${TOKEN_VARIABLE} must be printable ASCII`);
     throw wrongUsage("`--url` must be a gateway's URL without a password, such as `http://127.0.0.1:8081`");
   }
 }
@@ -93,7 +100,7 @@ function boundedJson(value: unknown): { readonly text: string; readonly isCut: b
   return { text: text.slice(0, PRINTED_LENGTH_MAX), isCut: text.length > PRINTED_LENGTH_MAX };
 }
 
-function failureOfCall(error: unknown, group: string, shown: (value: unknown) => unknown): CliFailure {
+function failureOfCall(error: unknown, method: Method, group: string, shown: (value: unknown) => unknown): CliFailure {
   const failure = failureOf(error);
   if (!MosaikError.is(error)) return failure;
   const { code, message, outcome } = error;
@@ -117,8 +124,17 @@ function failureOfCall(error: unknown, group: string, shown: (value: unknown) =>
       outcome,
     });
   }
+  if (MosaikError.is(error, "command-failed")) {
+    const text = `\`${error.details.command}\` threw an error and had no effect: the members' logs have that error`;
+    return new CliFailure(EXIT.no, code, text, { outcome });
+  }
+  // A gateway reports whatever a query throws, even a `Rejection`, as invalid input.
+  if (method === "query" && MosaikError.is(error, "bad-option") && error.details.option === "input")
+    return new CliFailure(EXIT.no, code, message, failure.fields);
   // Only the denial of a single call has a `reason`, so here the gateway has rejected the token itself.
   if (MosaikError.is(error, "not-allowed") && error.details.reason === undefined)
-    return new CliFailure(EXIT.unreachable, code, `${message}: check ${TOKEN_VARIABLE}`, { outcome });
+    return new CliFailure(EXIT.unreachable, code, `the gateway rejected the token: check ${TOKEN_VARIABLE}`, {
+      outcome,
+    });
   return failure;
 }

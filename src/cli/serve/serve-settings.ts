@@ -136,18 +136,11 @@ export function endpointOf(values: CliValues<ServeOptions>): HttpEndpoint {
  * count as a token.
  */
 export function tokensOf(settings: Settings, variable: string): readonly string[] {
-  const [file, inline] = [settings.given(`${variable}_FILE`), settings.given(variable)];
   const generate = "generate one with `mosaik secret`";
-  const { name, text } = file ?? inline ?? {};
-  if (name === undefined || text === undefined)
+  const given = readTokens(settings, variable);
+  if (given === undefined)
     throw wrongUsage(`clients need a token: ${generate}, and set ${variable}_FILE or ${variable}`);
-  if (file && inline) settings.warnings.add(`${inline.name} is ignored, because ${name} is set; set only one of them`);
-  const tokens = (file ? readText(name, text) : text)
-    .split(/[\r\n]/)
-    .filter((line) => !line.trim().startsWith("#"))
-    .flatMap((line) => line.split(","))
-    .map((token) => token.replace(/^[\s"']+|[\s"']+$/g, ""))
-    .filter(Boolean);
+  const { name, tokens } = given;
   if (tokens.length === 0) throw wrongUsage(`${name} has no token: ${generate}`);
   const secrets = [settings.secret, settings.groupSecret].flat().map((secret) => plainSecret(secret ?? ""));
   for (const token of tokens) {
@@ -161,6 +154,24 @@ export function tokensOf(settings: Settings, variable: string): readonly string[
     if (problem !== undefined) settings.warnings.add(`${subject} ${problem}`);
   }
   return tokens;
+}
+
+/** Returns the tokens without validating them, and the variable that has them. Undefined if neither variable is set. */
+export function readTokens(
+  settings: Settings,
+  variable: string,
+): { readonly name: string; readonly tokens: readonly string[] } | undefined {
+  const [file, inline] = [settings.given(`${variable}_FILE`), settings.given(variable)];
+  const { name, text } = file ?? inline ?? {};
+  if (name === undefined || text === undefined) return undefined;
+  if (file && inline) settings.warnings.add(`${inline.name} is ignored, because ${name} is set; set only one of them`);
+  const tokens = (file ? readText(name, text) : text)
+    .split(/[\r\n]/)
+    .filter((line) => !line.trim().startsWith("#"))
+    .flatMap((line) => line.split(","))
+    .map((token) => token.replace(/^[\s"']+|[\s"']+$/g, ""))
+    .filter(Boolean);
+  return { name, tokens };
 }
 
 /** Like `tokensOf`, but undefined if neither variable is set. */

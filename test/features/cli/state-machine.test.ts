@@ -10,7 +10,7 @@ import { freePorts } from "../../support/children.ts";
 import { runMain, startMain } from "./in-process.ts";
 import { post, TOKEN } from "./serve-kit.ts";
 
-const READER = "a-token-that-may-only-read";
+const READER = "reader";
 const Till = defineMachine("till", {
   state: () => ({ cents: 0 }),
   commands: {
@@ -22,8 +22,14 @@ const Till = defineMachine("till", {
       throw new Rejection("closed\u001b[2J", data);
     },
     repeat: (_, count: number) => "x".repeat(count),
+    crash: () => {
+      throw new Error("a bug");
+    },
   },
   queries: {
+    hidden: () => {
+      throw new Rejection("secret");
+    },
     cents: (till) => till.cents,
     echo: (_, value: string | object) => value,
     repeat: (_, count: number) => "x".repeat(count),
@@ -83,6 +89,14 @@ describe("`mosaik query` and `mosaik execute`", () => {
     equal((await run("query", "echo", '"\\u009b\\u202e"')).stdout, '"\\u009b\\u202e"\n');
   });
 
+  it("exit with 1 if a command or query throws", async () => {
+    const crashed = await run("execute", "crash");
+    match(crashed.stderr, /`crash` threw an error and had no effect/);
+    const hidden = await run("query", "hidden");
+    match(hidden.stderr, /rejected: secret/);
+    deepEqual([crashed.exitCode, hidden.exitCode], [1, 1]);
+  });
+
   it("exit with 2 for invalid input, and change nothing", async () => {
     const before = await cents();
     for (const [args, expected] of [
@@ -93,6 +107,7 @@ describe("`mosaik query` and `mosaik execute`", () => {
       [[""], /the command is empty/],
       [["ad", "5"], /add/],
       [["add", "5", "--url", "127.0.0.1:1"], /`--url` must be/],
+      [["add", "5", "--timeout", "2m"], /`--timeout` must be from 1ms to 60s/],
       [["add", "5", "--token", TOKEN], /use MOSAIK_HTTP_TOKEN_FILE/],
     ] as const) {
       const { exitCode, stderr } = await run("execute", ...args);
