@@ -5,7 +5,7 @@
  * - `save/`: reads groups from a `BackupSource` in a consistent order, and writes them to a folder with a manifest.
  * - `series/`: daily full backups with increments, their histories and their expiry.
  * - `destination/`: the folder or bucket that holds a series.
- * - `restore/`: verifies a backup, and puts it into a data directory.
+ * - `restore/`: verifies a backup, and puts it into a data directory. It also reads one for `mosaik get --backup`.
  */
 export { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "./atomic-file.ts";
 export { checkDestination } from "./destination/check-destination.ts";
@@ -15,6 +15,7 @@ export { checkNotShared, inFolders, listPending, namesIn } from "./restore/data-
 export { discardAll, discardGroup, findAllFolders, findFolders, listGroupIds } from "./restore/discard-groups.ts";
 export { checkFreeSpace, spaceFor } from "./restore/free-space.ts";
 export { type GroupRestore, placeBackup } from "./restore/place-backup.ts";
+export { readCollections } from "./restore/read-collections.ts";
 export { replaceAll, warnOfOtherGroups } from "./restore/replace-all.ts";
 export { type BackupInput, type RebuiltBackup, verifyAll } from "./restore/verify-all.ts";
 export { ExceptedGroups } from "./save/excepted-groups.ts";

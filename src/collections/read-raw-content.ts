@@ -97,7 +97,7 @@ function jobsOf(
   return job === undefined ? [] : [jobItem(job, true, keyOf)];
 }
 
-function listOf(state: CollectionsState): Content {
+export function listOf(state: CollectionsState): Content {
   const items: Content["items"][number][] = [];
   const hidden = hiddenQueuesOf(state);
   for (const { name, kind, size, changedAt } of state.all) {
@@ -113,7 +113,12 @@ function positionOf(state: CollectionsState, name: string, key: string | undefin
 
 const NOTHING: Content = { kind: undefined, position: 0, size: 0, items: [] };
 
-function contentOf(state: CollectionsState, name: string, key: string | undefined, itemsMax = ITEMS_MAX): Content {
+export function contentOf(
+  state: CollectionsState,
+  name: string,
+  key: string | undefined,
+  itemsMax = ITEMS_MAX,
+): Content {
   const collection = state.find(name);
   if (collection === undefined) return NOTHING;
   const kind = KINDS[collection.kind].name;

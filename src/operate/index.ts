@@ -27,7 +27,7 @@ export { OperatorError, type OperatorRequest } from "./messages.ts";
 export { type OperatedNode, performTask } from "./perform-task.ts";
 export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove-voter.ts";
-export { checkBackup, checkKind, checkRoomFor, type FoundGroup } from "./restore.ts";
+export { checkBackup, checkKind, checkRoomFor, type FoundGroup, loadBackup } from "./restore.ts";
 export { isPendingBackup, RESTORE_FOLDER, RestoreFolder, readPieces } from "./restore-folder.ts";
 export { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, serveSqlTo } from "./sql-endpoint.ts";
 export { checkFinished, UNFINISHED } from "./unfinished-command.ts";

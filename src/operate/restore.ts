@@ -1,5 +1,11 @@
-import { isError, MosaikError, realEnv, Scope } from "../env/index.ts";
-import { type CheckedBackup, checkExport } from "../groups/index.ts";
+import { type Env, isError, MosaikError, realEnv, Scope } from "../env/index.ts";
+import {
+  type CheckedBackup,
+  type ChunkCollector,
+  checkExport,
+  type LoadedExport,
+  loadExport,
+} from "../groups/index.ts";
 import { idOfName, UniqueId } from "../identity/index.ts";
 import { groupsIn, hasBegun, realFileSystem } from "../storage/index.ts";
 import { OperatorError } from "./messages.ts";
@@ -37,13 +43,33 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
  *
  * @throws OperatorError if the file cannot be read; `snapshot-refused`; the reason of `signal`
  */
-export async function checkBackup(pieces: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<CheckedBackup> {
+export function checkBackup(pieces: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<CheckedBackup> {
+  return readWithoutNode(signal, (context) => checkExport(context, pieces));
+}
+
+/**
+ * Reads a whole backup of a group that is not a database, and passes its state to `chunks`.
+ *
+ * @throws as `checkBackup`
+ */
+export function loadBackup(
+  pieces: AsyncIterable<Uint8Array>,
+  chunks: ChunkCollector,
+  signal: AbortSignal,
+): Promise<LoadedExport> {
+  return readWithoutNode(signal, (context) => loadExport(context, pieces, chunks));
+}
+
+async function readWithoutNode<T>(
+  signal: AbortSignal,
+  read: (context: { readonly env: Env; readonly scope: Scope }) => Promise<T>,
+): Promise<T> {
   const env = realEnv();
   const scope = new Scope(env, () => {});
   const end = (): void => void scope.close(signal.reason);
   signal.addEventListener("abort", end);
   try {
-    return await checkExport({ env, scope }, pieces);
+    return await read({ env, scope });
   } catch (cause) {
     if (!MosaikError.is(cause, "snapshot-refused") || cause.details.reason !== "source-failed") throw cause;
     const reason = isError(cause.cause) ? cause.cause.message : String(cause.cause);

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { SavedContent } from "../../collections/index.ts";
 import type { Key } from "../../index.ts";
-import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue } from "../../inspection/index.ts";
+import type { ReadCollection, ReadError, storedValue } from "../../inspection/index.ts";
 import { HOW_TO_SHOW } from "../../settings/index.ts";
 import { CliFailure, databaseFailure, EXIT, jsonText, oneLine, wrongUsage } from "../../terminal/index.ts";
 import { tagged } from "../../typed-json/index.ts";
@@ -14,7 +15,13 @@ const GRACE_MS = 500;
 /** The retry delay for `--watch`, during which all members may be down for a while. */
 const AGAIN_MS = 2_000;
 
+/** What is printed of a collection, which comes from a member or from a backup. */
+type Content = Pick<ReadCollection, "kind" | "position" | "size"> &
+  Partial<Pick<ReadCollection, "history" | "opened">> & { readonly items: readonly Item[] };
+type Item = SavedContent["items"][number];
+
 const OPTIONS = {
+  backup: { type: "string", value: "FILE", help: "read this backup of the group, and contact no node" },
   watch: { type: "boolean", help: "keep running and print each change" },
   weak: { type: "boolean", help: "read one member's copy, even without a quorum" },
   bytes: { type: "boolean", help: "print the stored bytes in base64" },
@@ -31,6 +38,9 @@ Reads from a member of the group without joining it. Prints keys as they are and
 values as JSON, or in base64 if the member has opened the collection with a custom codec.
 With only GROUP, prints the name, kind and size of each collection that is not empty.
 
+With --backup, prints what the file contains, including keys that have expired since.
+A backup does not record codecs, so pass --bytes for a collection with a custom one.
+
 Exit codes: 0 printed, 1 not found or too large to print in full, 3 no member
 could answer.`,
   example: "mosaik get shop/flags checkout",
@@ -38,38 +48,77 @@ could answer.`,
   options: OPTIONS,
   async run(call) {
     const [name = "", text] = call.arguments;
-    const { "key-type": keyType, watch: isWatch, weak } = call.values;
+    const { "key-type": keyType, watch: isWatch } = call.values;
     const [, group, collection] = /^([^/]+)(?:\/(.+))?$/s.exec(name) ?? [];
     if (group === undefined || (collection === undefined && (text !== undefined || isWatch)))
       throw wrongUsage("expected GROUP/COLLECTION, such as `shop/flags`");
     if (text === undefined && keyType !== undefined) throw wrongUsage("`--key-type` requires a KEY");
     const key = text === undefined ? undefined : String(possibleKeys(text, keyType)[0]);
-    const { groupSecret } = call.settings;
-    const { storedValue } = await import("../../inspection/index.ts");
-    const survey = await inspectNetwork(call, GRACE_MS);
-    try {
-      const reader = survey.reader(group, groupSecret);
-      if (collection === undefined) return printList(await reader.list(!weak, call.signals.asked), call.output);
-      const read = async (known?: number): Promise<ReadCollection> => {
-        const content = await reader.read({ collection, key, isCurrent: !weak, known }, call.signals.asked);
-        return key === undefined ? content : withOneKey(content, keyType);
-      };
-      const decode: typeof storedValue = (bytes) => (call.values.bytes ? undefined : storedValue(bytes));
-      const style = { hasKey: key !== undefined, isTyped: call.values.typed };
-      const print = new Printer(call.output, style, (id) => reader.nameOf(id), decode);
-      if (!isWatch) return print.all(await read(), name) ? EXIT.done : EXIT.no;
-      await watch(read, print, call);
-      return EXIT.done;
-    } catch (error) {
-      if (call.values.watch && call.signals.asked.aborted) return EXIT.done;
-      throw readFailureOf(error, group, weak, survey.adviceIfRefused);
-    } finally {
-      await survey.close();
-    }
+    const { backup } = call.values;
+    const target = { group, collection, key };
+    if (backup === undefined) return getFromMember(call, target);
+    if (isWatch) throw wrongUsage("a backup does not change: omit `--watch`");
+    if (backup === "") throw wrongUsage("`--backup` is empty: pass the path of a group's backup");
+    return getFromBackup(call, target, backup);
   },
 });
 
-function printList({ size, items }: Awaited<ReturnType<CollectionReader["list"]>>, output: CliCall["output"]): number {
+type GetCall = CliCall<typeof OPTIONS>;
+
+interface Target {
+  readonly group: string;
+  readonly collection: string | undefined;
+  readonly key: string | undefined;
+}
+
+async function getFromMember(call: GetCall, { group, collection, key }: Target): Promise<number> {
+  const { "key-type": keyType, watch: isWatch, weak } = call.values;
+  const { groupSecret } = call.settings;
+  const survey = await inspectNetwork(call, GRACE_MS);
+  try {
+    const reader = survey.reader(group, groupSecret);
+    if (collection === undefined) return printList(await reader.list(!weak, call.signals.asked), call.output);
+    const read = async (known?: number): Promise<Content> => {
+      const content = await reader.read({ collection, key, isCurrent: !weak, known }, call.signals.asked);
+      return key === undefined ? content : withOneKey(content, keyType);
+    };
+    const print = await printerFor(call, key, (id) => reader.nameOf(id));
+    if (!isWatch) return print.all(await read(), `${group}/${collection}`) ? EXIT.done : EXIT.no;
+    await watch(read, print, call);
+    return EXIT.done;
+  } catch (error) {
+    if (isWatch && call.signals.asked.aborted) return EXIT.done;
+    throw readFailureOf(error, group, weak, survey.adviceIfRefused);
+  } finally {
+    await survey.close();
+  }
+}
+
+async function getFromBackup(call: GetCall, { group, collection, key }: Target, file: string): Promise<number> {
+  const { readCollections } = await import("../../backup/index.ts");
+  const saved = await readCollections(call, group, file);
+  if (collection === undefined) return printList(saved.list(), call.output);
+  const found = saved.read(collection, key);
+  const content = key === undefined ? found : withOneKey(found, call.values["key-type"]);
+  // A backup has the ids of a lock's holders, but not their names.
+  const print = await printerFor(call, key, (id) => id);
+  const isWhole = print.all(content, `${group}/${collection}`);
+  if (key !== undefined && content.items[0]?.hasLifetime === true)
+    call.output.note("the key had a TTL, deadline or lease, so it may have expired since the backup was taken");
+  return isWhole ? EXIT.done : EXIT.no;
+}
+
+async function printerFor(
+  { output, values }: GetCall,
+  key: string | undefined,
+  nameOf: (id: string) => string,
+): Promise<Printer> {
+  const { storedValue } = await import("../../inspection/index.ts");
+  const decode: typeof storedValue = (bytes) => (values.bytes ? undefined : storedValue(bytes));
+  return new Printer(output, { hasKey: key !== undefined, isTyped: values.typed }, nameOf, decode);
+}
+
+function printList({ size, items }: Pick<Content, "size" | "items">, output: CliCall["output"]): number {
   const collections = items
     .map(({ key, kind, size }) => ({ name: String(key), kind, size }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -85,7 +134,7 @@ function printList({ size, items }: Awaited<ReturnType<CollectionReader["list"]>
  *
  * @throws `CliFailure` if that leaves a choice
  */
-function withOneKey(content: ReadCollection, keyType: string | undefined): ReadCollection {
+function withOneKey(content: Content, keyType: string | undefined): Content {
   const items = content.items.filter(({ key }) => keyType === undefined || typeof key === keyType);
   const [first, second] = items;
   if (first === undefined || second === undefined)
@@ -99,11 +148,11 @@ function withOneKey(content: ReadCollection, keyType: string | undefined): ReadC
 }
 
 async function watch(
-  read: (known?: number) => Promise<ReadCollection>,
+  read: (known?: number) => Promise<Content>,
   print: Printer,
   { signals, output }: Pick<CliCall, "signals" | "output">,
 ): Promise<void> {
-  let before: ReadCollection | undefined;
+  let before: Content | undefined;
   let isLost = false;
   for (;;) {
     try {
@@ -135,7 +184,7 @@ const PASSING: ReadonlySet<unknown> = new Set<ReadError["failure"]>([
   "not-read",
 ]);
 
-function tooMany({ size, items }: ReadCollection): CliFailure {
+function tooMany({ size, items }: Content): CliFailure {
   return new CliFailure(
     EXIT.no,
     "too-large",
@@ -174,7 +223,7 @@ class Printer {
    * @returns false if there is more than it printed.
    * @throws CliFailure if there is nothing
    */
-  all(content: ReadCollection, name: string): boolean {
+  all(content: Content, name: string): boolean {
     const { kind, position, size, items } = content;
     this.#inspectKeysAndCodec(content);
     if (size === 0) {
@@ -198,7 +247,7 @@ class Printer {
   }
 
   /** Prints additions and deletions. Lists only report additions, and locks only report holders, not waiters. */
-  changes(before: ReadCollection | undefined, now: ReadCollection): void {
+  changes(before: Content | undefined, now: Content): void {
     this.#inspectKeysAndCodec(now);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
     if (isReset) this.#announceReset();
@@ -233,14 +282,14 @@ class Printer {
    *
    * @throws CliFailure if the user named a key, and there are none
    */
-  #inspectKeysAndCodec({ kind, items, opened }: ReadCollection): void {
+  #inspectKeysAndCodec({ kind, items, opened }: Content): void {
     for (const { key } of items) this.#keyTypes.add(typeof key);
     this.#hasCodec ||= opened?.hasCodec === true;
     const isWithout = kind === "cell" || kind === "once" || kind === "list";
     if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: omit KEY`);
   }
 
-  #jsonOfItem({ key, position, value, priority, holders, waiting, job }: ReadItem): object {
+  #jsonOfItem({ key, position, value, priority, holders, waiting, job }: Item): object {
     return {
       ...keyFields(key),
       state: job?.state,
@@ -252,7 +301,7 @@ class Printer {
     };
   }
 
-  #textOfItem({ key, value, priority, holders, waiting, job }: ReadItem): string {
+  #textOfItem({ key, value, priority, holders, waiting, job }: Item): string {
     const texts = this.#hasKey || key === undefined ? [] : [this.#keyText(key)];
     if (job !== undefined) texts.push(oneLine(job.state));
     if (priority !== undefined) texts.push(String(priority));
@@ -282,7 +331,7 @@ function keyFields(key: Key | undefined): object {
   return typeof key === "bigint" ? { key, keyType: "bigint" } : { key };
 }
 
-function idOf({ key }: ReadItem): string {
+function idOf({ key }: Item): string {
   return `${typeof key} ${key}`;
 }
 
