@@ -73,7 +73,7 @@ export interface DiscoveryService {
   /** The largest difference between the clocks of this node and any neighbour. */
   readonly clockOffsetMs: number;
   /** True if some peer's clock seems to differ from ours. */
-  readonly isClockInDoubt: boolean;
+  isClockInDoubt(): boolean;
   /** The peers that have stopped responding, but are still in the directory. */
   unreachablePeers(): readonly PeerEntry[];
   /**
@@ -159,9 +159,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     get clockOffsetMs() {
       return driver.clockOffsetMs;
     },
-    get isClockInDoubt() {
-      return driver.isClockInDoubt;
-    },
+    isClockInDoubt: () => driver.isClockInDoubt,
     unreachablePeers: () => driver.dialer.lostPeers().flatMap((id) => directory.get(id) ?? []),
     wasDroppedAsUnreachable: (id) => driver.catalog.record(id)?.state === "silenced",
     changeTickets: (tickets) => driver.changeLocal({ tickets: checkTickets(tickets) }),

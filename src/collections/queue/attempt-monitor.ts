@@ -1,7 +1,6 @@
 import type { Clock, Logger } from "../../env/index.ts";
 import { isReportQueue } from "../outbox/report-name.ts";
-import type { CollectionsState } from "../state/index.ts";
-import { type EndedAttempt, WORKER_LOST } from "../state/queue/index.ts";
+import type { CollectionsState, EndedAttempt } from "../state/index.ts";
 import { FAILING } from "./queue-problems.ts";
 
 /** The most jobs of lost workers that are named per second. Last attempts have a separate allowance. */
@@ -60,24 +59,24 @@ export class AttemptMonitor {
   }
 
   #onEnded(attempt: EndedAttempt): void {
-    const { queue, job, outcome, isLast } = attempt;
-    if (outcome.type === "done") return void this.#streaks.delete(queue);
-    if (outcome.failure.reason === WORKER_LOST.reason && !outcome.isFinal) this.#logLoss(attempt);
+    const { queue, id, result, isLast } = attempt;
+    if (result === "done") return void this.#streaks.delete(queue);
+    if (result === "lost") this.#logLoss(attempt);
     // A `Rejection` is the handler's answer, and `on-end-failed` covers the reports.
-    if (outcome.isFinal || isReportQueue(queue)) return;
+    if (result === "rejected" || isReportQueue(queue)) return;
     const nowMs = this.#clock.monotonicMs();
     const streak = this.#streaks.get(queue) ?? { firstMs: nowMs, lastMs: nowMs, count: 0, retriedId: undefined };
     this.#streaks.set(queue, streak);
     streak.lastMs = nowMs;
     streak.count++;
-    if (!isLast) streak.retriedId = job.id;
+    if (!isLast) streak.retriedId = id;
   }
 
   /** Not throttled like a worker's warnings, because any of the worker's jobs may be the one that killed it. */
-  #logLoss({ queue, job, isLast }: EndedAttempt): void {
+  #logLoss({ queue, id, attempt, isLast }: EndedAttempt): void {
     if (++this.#lost[isLast ? "last" : "retried"] > NAMED_MAX) return;
     const text = "a job has failed because its worker died, froze or was disconnected";
-    const fields = { group: this.#group, queue, id: job.id, attempt: job.attempts };
+    const fields = { group: this.#group, queue, id, attempt };
     this.#logger.warn(fields, isLast ? `${text}, and has no attempts left` : `${text}, and will be retried`);
   }
 

@@ -13,7 +13,6 @@ import {
   type LifetimeChange,
 } from "./lifetime-codec.ts";
 import { collectionBytes } from "./memory-costs.ts";
-import type { EndedAttempt } from "./queue/attempts.ts";
 
 /** A change to an item, for watchers. */
 export interface ItemChange {
@@ -30,6 +29,16 @@ export interface ItemChange {
   readonly isRenewal?: true;
   /** Of a list: its place there. */
   readonly index: number;
+}
+
+/** The end of an attempt at a job, for monitoring. */
+export interface EndedAttempt {
+  readonly queue: string;
+  readonly id: string;
+  readonly attempt: number;
+  /** `lost`: the worker's lease has expired. */
+  readonly result: "done" | "failed" | "rejected" | "lost";
+  readonly isLast: boolean;
 }
 
 /** Why the group rejected a command. A rejected command has no effect. */

@@ -46,6 +46,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     names: names("Date node:crypto node:os node:perf_hooks node:process node:timers"),
   },
   { path: /^src\/env\/real\/memory-pressure\.ts$/, names: names("node:os node:v8 process") },
+  { path: /^src\/env\/real\/heap-usage\.ts$/, names: names("node:perf_hooks node:v8 node:worker_threads process") },
   { path: /^src\/env\/real\/running-env\.ts$/, names: names("node:timers") },
   { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
   // While a command runs, this file replaces them by the group's time and random numbers.

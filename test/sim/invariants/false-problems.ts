@@ -1,7 +1,7 @@
 import type { ProblemCode } from "../../../src/env/index.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
-import { NEVER_WHEN_HEALTHY } from "../../support/never-when-healthy.ts";
 import { RunViolation } from "./index.ts";
+import { NEVER_WHEN_HEALTHY } from "./never-when-healthy.ts";
 
 /**
  * Fails the run if a node logs a problem whose cause the run has not injected. Crashes, pauses and partitions excuse none of them.

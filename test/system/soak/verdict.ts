@@ -4,7 +4,7 @@
  * A busy group compacts its log every few minutes, but a quiet one only after hours, so even a trough rises with the quiet logs. The bound therefore
  * includes the entries that the logs have gained between the two troughs.
  */
-import { NEVER_WHEN_HEALTHY } from "../../support/never-when-healthy.ts";
+import { NEVER_WHEN_HEALTHY } from "../../sim/invariants/never-when-healthy.ts";
 import { costOfEntries, GROWTH_MAX, type Measure, MIB, RSS_BYTES_MAX } from "./bounds.ts";
 import type { Counts, ProcessSample, Sample } from "./sample.ts";
 

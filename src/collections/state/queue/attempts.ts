@@ -35,14 +35,6 @@ export type AttemptOutcome =
   /** The attempt does not count, and the job keeps its place. */
   | { readonly type: "returned" };
 
-/** An attempt that has succeeded or failed. */
-export interface EndedAttempt {
-  readonly queue: string;
-  readonly job: JobRecord;
-  readonly outcome: Extract<AttemptOutcome, { readonly type: "done" | "failed" }>;
-  readonly isLast: boolean;
-}
-
 /** The size of an outcome's result or failure. */
 export function outcomeBytes(outcome: AttemptOutcome | undefined): number {
   return outcome?.type === "done"
@@ -147,14 +139,15 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
     if (isAwaited && !(fits && mayKeepResult(edit, job, result, registration)))
       return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
-    store.attemptObserver?.({ queue: queue.name, job, outcome, isLast: true });
+    store.attemptObserver?.({ queue: queue.name, id: job.id, attempt: job.attempts, result: "done", isLast: true });
     const ended = endJob(edit, job, { state: "done", result }, registration);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
   }
   const failure = withDetailIfRoom(edit, job, outcome.failure, registration.bytesMax);
   const isLast = outcome.isFinal || job.attempts >= attemptsMax(job, registration);
-  store.attemptObserver?.({ queue: queue.name, job, outcome, isLast });
+  const result = outcome.isFinal ? "rejected" : failure.reason === WORKER_LOST.reason ? "lost" : "failed";
+  store.attemptObserver?.({ queue: queue.name, id: job.id, attempt: job.attempts, result, isLast });
   if (isLast) endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
 }

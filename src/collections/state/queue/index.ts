@@ -2,7 +2,6 @@
 export {
   type AttemptOutcome,
   attemptsMax,
-  type EndedAttempt,
   HANDED_BACK,
   JOB_BACKOFF,
   lossOf,
