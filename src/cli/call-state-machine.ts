@@ -13,13 +13,13 @@ import {
 } from "../terminal/index.ts";
 import { tagged } from "../typed-json/index.ts";
 import type { CliCall } from "./cli-command.ts";
-import type { StateMachineOptions } from "./commands/state-machine.ts";
+import type { StateMachineCallOptions } from "./commands/state-machine.ts";
 import { readArgument } from "./read-argument.ts";
 import { readTokens } from "./serve/serve-settings.ts";
 import { parseValue } from "./typed-json.ts";
 
 type Method = "query" | "execute";
-type Call = CliCall<StateMachineOptions>;
+type Call = CliCall<StateMachineCallOptions>;
 
 const TOKEN_VARIABLE = "MOSAIK_HTTP_TOKEN";
 /** The limit of `mosaik/client`. */

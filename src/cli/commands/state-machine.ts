@@ -8,7 +8,7 @@ const OPTIONS = {
   timeout: NETWORK_OPTIONS.timeout,
 } as const;
 
-export type StateMachineOptions = typeof OPTIONS;
+export type StateMachineCallOptions = typeof OPTIONS;
 
 export const query = defineCommand({
   name: "query",
