@@ -55,7 +55,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
 
   it("the orders of the workflow reach their ends, and the live view follows them", async () => {
     const page = "docs/guides/workflows.md";
-    const [orders, payments, ...typed] = stepsOf(page);
+    const [orders, payments, ...typed] = stepsOf(page, "An order");
     ok(orders !== undefined && "file" in orders && payments !== undefined && "file" in payments);
     const view = /^```typescript\n(.*?)^```$/ms.exec(textOf(page, "A live view"))?.[1];
     const render = `const render = (all) => all.get("soup") === "refunded" && console.log([...all].join(" "));`;

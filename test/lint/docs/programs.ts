@@ -122,15 +122,13 @@ export class Reader implements AsyncDisposable {
     this.#type(this.#withFreePorts(command));
     // A person types the next command after the killed processes are gone, and their ports are free.
     if (command.startsWith("kill -9 ")) this.#type(command.replace("kill -9", "wait"));
-    const lines: string[] = [];
-    const timer = setTimeout(() => this.#end(), ANSWER_MS_MAX);
-    while (lines.length < printed.length) {
-      const { done, value } = await this.#lines.next();
-      if (done === true) break;
-      lines.push(this.#withPagePorts(value));
-    }
-    clearTimeout(timer);
-    return lines.sort();
+    return (await this.#readUntil((lines) => lines.length >= printed.length)).sort();
+  }
+
+  /** @returns the lines in their order, up to the one that starts with `last` */
+  typeUntil(command: string, last: string): Promise<readonly string[]> {
+    this.#type(this.#withFreePorts(command));
+    return this.#readUntil((lines) => lines.at(-1)?.startsWith(last) === true);
   }
 
   /** Does all steps. @throws if a command prints other lines than the page says */
@@ -147,6 +145,18 @@ export class Reader implements AsyncDisposable {
     await this.#closed;
     this.#ports.claim.close();
     rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  async #readUntil(isComplete: (lines: readonly string[]) => boolean): Promise<string[]> {
+    const lines: string[] = [];
+    const timer = setTimeout(() => this.#end(), ANSWER_MS_MAX);
+    while (!isComplete(lines)) {
+      const { done, value } = await this.#lines.next();
+      if (done === true) break;
+      lines.push(this.#withPagePorts(value));
+    }
+    clearTimeout(timer);
+    return lines;
   }
 
   #type(line: string): void {
