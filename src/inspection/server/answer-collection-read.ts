@@ -1,11 +1,10 @@
 import { Buffer } from "node:buffer";
-import type { JobSearch } from "../../collections/index.ts";
 import type { Credentials } from "../../discovery/index.ts";
 import { type Clock, LIMITS, MosaikError, type Scope } from "../../env/index.ts";
 import type { GroupRegistry, JoinedMember } from "../../groups/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
-import { decodeSearch } from "../collection-search.ts";
+import { decodeSearch, type SentSearch } from "../collection-search.ts";
 import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
 import { decideOn } from "./inspector-gate.ts";
 
@@ -46,7 +45,7 @@ export interface ReadableNode {
   readonly groups: Pick<GroupRegistry, "members">;
   readonly read: (
     group: UniqueId,
-    request: Omit<ReadRequest, "group" | "proof"> & { readonly search?: JobSearch | undefined },
+    request: Omit<ReadRequest, "group" | "proof"> & { readonly search?: SentSearch | undefined },
     signal: AbortSignal,
   ) => Promise<ReadContent | undefined>;
 }
