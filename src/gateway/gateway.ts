@@ -5,7 +5,7 @@ import { FetchExchange } from "./fetch-exchange.ts";
 import { NodeExchange } from "./node-http.ts";
 import type { GatewayOptions } from "./options.ts";
 import { failureText } from "./reply.ts";
-import { READ_ONLY_HEADER, type SqlRoute } from "./sql-routes.ts";
+import { READ_ONLY_HEADER, type SqlRoute, sqlFailureText } from "./sql-routes.ts";
 
 /**
  * Answers `POST` at any path, and passes other requests to `next`. `close` ends waits and watches, so that clients move
@@ -59,7 +59,7 @@ function nodeHandlerOf(core: GatewayCore): HttpHandler {
         Object.assign(new NodeExchange(core.env, incoming, outgoing, Reflect.get(request, "body")), { sql }),
       );
     outgoing.writeHead(405, ONLY_POST);
-    outgoing.end(onlyPostText());
+    outgoing.end(onlyPostText(sql));
   };
 }
 
@@ -71,7 +71,7 @@ function fetchHandlerOf(core: GatewayCore): Gateway["fetch"] {
     }
     const sql = core.sqlRoutes.routeOf(request.url, request.headers.get(READ_ONLY_HEADER) !== null);
     if (isVersionCheck(request.method, sql)) return new Response(null);
-    if (request.method !== "POST") return new Response(onlyPostText(), { status: 405, headers: ONLY_POST });
+    if (request.method !== "POST") return new Response(onlyPostText(sql), { status: 405, headers: ONLY_POST });
     return new Promise(
       (resolve) => void core.handle(Object.assign(new FetchExchange(request, context, resolve), { sql })),
     );
@@ -83,6 +83,7 @@ function isVersionCheck(method: string | undefined, sql: SqlRoute | undefined): 
   return method === "GET" && sql?.name !== undefined && sql.path === undefined;
 }
 
-function onlyPostText(): string {
-  return failureText(wrongCall("method", "a mosaik gateway answers only `POST`"));
+function onlyPostText(sql: SqlRoute | undefined): string {
+  const error = wrongCall("method", "a mosaik gateway answers only `POST`");
+  return sql === undefined ? failureText(error) : sqlFailureText(405, error.message);
 }

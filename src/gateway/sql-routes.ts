@@ -1,12 +1,20 @@
 /** Passes the requests of libsql's protocol to the databases that a gateway exposes. */
 import { createHash } from "node:crypto";
 import { badOption, kindOf } from "../env/index.ts";
-import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse } from "../operate/index.ts";
+import { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, sqlErrorBodyOf } from "../operate/index.ts";
 import type { Grant } from "./options.ts";
 
 /** Some clients add a slash to a URL that already ends with one. */
 const ROUTE = /(?:^|\/([^/]+))\/+(?:v[23](?:\/(pipeline|cursor))?|v1\/(execute|batch))$/;
 const URL_CHARACTERS_MAX = 2_048;
+/** By the status of a response. */
+const CODES: Readonly<Record<number, string>> = {
+  400: "SQLITE_ERROR",
+  401: "SQLITE_AUTH",
+  403: "SQLITE_AUTH",
+  405: "SQLITE_ERROR",
+  413: "SQLITE_TOOBIG",
+};
 
 export interface SqlRoute {
   /** Undefined if the path names no database that the gateway has. */
@@ -68,13 +76,5 @@ export class SqlRoutes {
 
 /** libsql's clients expect the error itself as the body. */
 export function sqlFailureText(status: number, message: string): string {
-  const code =
-    status === 401 || status === 403
-      ? "SQLITE_AUTH"
-      : status === 413
-        ? "SQLITE_TOOBIG"
-        : status === 400
-          ? "SQLITE_ERROR"
-          : "SQLITE_BUSY";
-  return JSON.stringify({ message, code });
+  return sqlErrorBodyOf({ message, code: CODES[status] ?? "SQLITE_BUSY" });
 }

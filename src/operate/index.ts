@@ -29,7 +29,15 @@ export { performRemoteRecovery, type RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove-voter.ts";
 export { checkBackup, checkKind, checkRoomFor, type FoundGroup, loadBackup } from "./restore.ts";
 export { isPendingBackup, RESTORE_FOLDER, RestoreFolder, readPieces } from "./restore-folder.ts";
-export { SQL_ENDPOINT, type SqlEndpoint, type SqlRequest, type SqlResponse, serveSqlTo } from "./sql-endpoint.ts";
+export {
+  SQL_ENDPOINT,
+  type SqlEndpoint,
+  type SqlError,
+  type SqlRequest,
+  type SqlResponse,
+  serveSqlTo,
+  sqlErrorBodyOf,
+} from "./sql-endpoint.ts";
 export { checkFinished, UNFINISHED } from "./unfinished-command.ts";
 export { reportUnusedBackups } from "./unused-backups.ts";
 export type { VoterReport } from "./voter-lookup.ts";

@@ -25,6 +25,20 @@ export interface SqlResponse {
   readonly text: string;
 }
 
+export interface SqlError {
+  readonly message: string;
+  readonly code: string;
+  readonly extended_code?: string | undefined;
+}
+
+/**
+ * The body of a response whose status is not 200. `mosaik sql` recognizes it by its first field, and Go's client reads
+ * only `error`.
+ */
+export function sqlErrorBodyOf({ message, code, extended_code }: SqlError): string {
+  return JSON.stringify({ message, code, extended_code, error: message });
+}
+
 export interface SqlEndpoint {
   readonly env: Env;
   readonly logger: Logger;

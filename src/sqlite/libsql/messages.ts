@@ -3,6 +3,7 @@
  * and quote no value.
  */
 import { type Env, MosaikError, wrongCall } from "../../env/index.ts";
+import type { SqlError } from "../../operate/index.ts";
 import type { Table } from "../sql/outcome.ts";
 import { parameterNamesOf } from "../text/index.ts";
 import type { Bindings, Result, Value } from "../types.ts";
@@ -161,13 +162,13 @@ export function resultText({ columns, rows, counts }: EncodedResult): string {
 }
 
 export function errorText(error: unknown): string {
+  return JSON.stringify(sqlErrorOf(error));
+}
+
+export function sqlErrorOf(error: unknown): SqlError {
   const message = error instanceof Error ? error.message.replace(/ \([a-z-]+\)$/, "") : String(error);
   const extended = MosaikError.is(error, "command-rejected") ? error.details.sqliteCode : undefined;
-  return JSON.stringify({
-    message: message.slice(0, ERROR_CHARACTERS_MAX),
-    code: codeOf(error),
-    extended_code: extended,
-  });
+  return { message: message.slice(0, ERROR_CHARACTERS_MAX), code: codeOf(error), extended_code: extended };
 }
 
 /** Drivers retry `SQLITE_BUSY`, so only a call that had no effect may get that code. */

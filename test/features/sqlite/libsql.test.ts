@@ -11,6 +11,7 @@ import { byRole } from "./member-kit.ts";
 const migrations = ["CREATE TABLE t (n INTEGER UNIQUE)"];
 const alone = { migrations, members: 1 };
 const CLOSE = { type: "close" };
+const STORE = { type: "store_sql", sql_id: 1, sql: "SELECT 1" };
 const execute = (sql: string) => ({ type: "execute", stmt: { sql } });
 const add = (n: number): string => `INSERT INTO t VALUES (${n})`;
 const numbers = (db: Database) => column(db, "SELECT n FROM t ORDER BY n");
@@ -168,7 +169,7 @@ it("open streams are bounded for each caller, and expire", () =>
   withDatabase(alone, async ({ sim, dbs: [db] }) => {
     const post = serverOf(db);
     const { baton } = await post({ requests: [execute("BEGIN"), execute(add(1))] });
-    for (let count = 1; count < 256; count++) equal((await post({ requests: [] })).status, 200);
+    for (let count = 1; count < 256; count++) equal((await post({ requests: [STORE] })).status, 200);
     const statuses = [
       await post({ requests: [] }),
       await post({ requests: [] }, { caller: "bob" }),
@@ -189,6 +190,59 @@ it("an idle stream outside of a transaction stays open until its place is needed
     equal((await post({ requests: [] })).status, 200);
     const statusOf = async (baton?: string) => (await post({ baton, requests: [execute("SELECT 1")] })).status;
     deepEqual([await statusOf(batons[0]), await statusOf(batons[1])], [400, 200]);
+  }));
+
+/** Opens streams in each of the states that decide which one is evicted. Each method returns the baton. */
+function streamsOf(db: Database) {
+  const post = serverOf(db);
+  const send = async (body: object, changes?: Partial<SqlRequest>): Promise<string> => {
+    const { status, baton } = await post({ requests: [], ...body }, changes);
+    equal(status, 200);
+    return baton;
+  };
+  const left = { signal: AbortSignal.abort() };
+  return {
+    post,
+    send,
+    abandoned: (body = {}) => send(body, left),
+    reused: async (caller = "ada") => send({ baton: await send({}, { caller }) }, { caller }),
+  };
+}
+
+it("at the limit, streams are evicted in order: abandoned, idle for 30 seconds, never reused", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    // Using a baton changes its stream's rank, so each count of evictions needs its own server.
+    for (let evictions = 0; evictions <= 6; evictions++) {
+      const { post, send, abandoned, reused } = streamsOf(db);
+      const [idleReused, idleUnused] = [await reused(), await send({})];
+      await sim.sleep(31_000);
+      const kept = [await reused(), await abandoned({ requests: [STORE] })];
+      kept.push(await send({ requests: [execute("BEGIN")] }));
+      const unused = [await send({}), await send({})];
+      const lost = [await abandoned({ baton: await send({}) }), await abandoned()];
+      const order = [...lost, idleUnused, idleReused, ...unused];
+      for (let count = order.length + kept.length; count < 256 + evictions; count++) await reused();
+      if (evictions === order.length) equal((await post({ requests: [] })).status, 503);
+      const statuses = [];
+      for (const baton of [...order, ...kept]) statuses.push((await post({ baton, requests: [CLOSE] })).status);
+      deepEqual(
+        statuses,
+        [...order, ...kept].map((_, at) => (at < evictions ? 400 : 200)),
+      );
+    }
+  }));
+
+it("a caller evicts the streams of others only at the server's limit", () =>
+  withDatabase(alone, async ({ dbs: [db] }) => {
+    const { post, send, reused } = streamsOf(db);
+    const [older, newer] = [await send({}), await send({})];
+    for (let count = 0; count < 256; count++) await reused("bob");
+    equal((await post({ requests: [] }, { caller: "bob" })).status, 503);
+    for (let count = 258; count < 1_025; count++) await reused(`caller ${count % 4}`);
+    deepEqual(
+      [(await post({ baton: older, requests: [] })).code, (await post({ baton: newer, requests: [] })).status],
+      ["BATON_INVALID", 200],
+    );
   }));
 
 it("damaged requests get an answer, and none lets a reader send a command", () =>
