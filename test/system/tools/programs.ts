@@ -1,6 +1,8 @@
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { MissingPeer } from "../../../bench/harness.ts";
-import { debianProgram, type Program } from "../../../bench/installed.ts";
+import { debianProgram, goProgram, type Program } from "../../../bench/installed.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findDeno, findHaproxy, findNginx } from "./proxy-programs.ts";
 import { withCheckers } from "./python-checkers.ts";
@@ -59,6 +61,7 @@ export const TOOLS: readonly Tool[] = [
     find: () => findDrivers(tool("python")).python,
   },
   { name: "libsql", tests: "test/system/tools/sql-tools.tools.ts", find: () => findSqlTools(tool("python")) },
+  { name: "libsql for Go", tests: "test/system/tools/sql-go.tools.ts", find: findGoClient },
   {
     name: "migration tools",
     tests: "test/system/tools/sql-migrations.tools.ts",
@@ -107,6 +110,12 @@ function findGo(): Program {
   const { stdout, status } = spawnSync("go", ["version"], { encoding: "utf8" });
   if (status !== 0) throw new MissingPeer("go was not found");
   return { path: "go", version: /go(\d\S+)/.exec(stdout)?.[1] ?? "", env: process.env };
+}
+
+function findGoClient(): Program {
+  const folder = join(import.meta.dirname, "libsql-go");
+  const version = /libsql-client-go v(\S+)/.exec(readFileSync(join(folder, "go.mod"), "utf8"))?.[1] ?? "";
+  return { path: goProgram(folder), version, env: process.env };
 }
 
 /** A browser needs too many libraries to be unpacked beside the checkout. */
