@@ -1,7 +1,7 @@
 /**
  * Runs a benchmark, which compares mosaik with a baseline (the "peer") measured in the same run.
  *
- *     npm run bench -- NAME [--json] [--quick] [--case CASE,...] [--layout processes|one-process] [--peer PEER,...] [--against FOLDER]
+ *     npm run bench -- NAME [--json] [--quick] [--case CASE,...] [--layout processes|one-process] [--peer PEER,...] [--against VERSION|FOLDER]
  *                           [--repeats N] [--starts N] [--dist FOLDER] [--profile FOLDER]
  *
  * NAME: see BENCHES. Exit codes: 0 success; 1 wrong result; 2 invalid usage or unavailable peer; 3 the harness failed. A missed target shows in the
@@ -11,8 +11,10 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { buildOf, releases } from "../test/compat/builds/releases.ts";
 import { access, JOSE } from "./access.ts";
 import { backups } from "./backups.ts";
+import { busyBurst } from "./busy-burst.ts";
 import { cache, LRU } from "./cache.ts";
 import { catchUp } from "./catch-up.ts";
 import { collections } from "./collections.ts";
@@ -89,6 +91,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["sqlite", { run: sqlite, peers: [POSTGRES], takesBuild: true }],
   ["backups", { run: backups, peers: [] }],
   ["steady", { run: steady, peers: [ETCD, REDIS_REPLICATED], takesBuild: true }],
+  ["busy-burst", { run: busyBurst, peers: [], takesBuild: true }],
   ["gateway", { run: gateway, peers: [MEMBER, REDIS_REPLICATED, ETCD, OBSERVER], takesBuild: true }],
   ["web-app", { run: webApp, peers: [], takesBuild: true }],
   ["jobs", { run: jobs, peers: [BULLMQ] }],
@@ -102,10 +105,10 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
 const LAYOUTS: readonly Layout[] = ["processes", "one-process"];
 const REPEATS = 5;
 const USAGE = `usage: npm run bench -- NAME [--json] [--quick] [--case CASE,...] [--layout ${LAYOUTS.join("|")}] [--peer PEER,...]
-       [--against FOLDER] [--repeats N] [--starts N]
+       [--against VERSION|FOLDER] [--repeats N] [--starts N]
 NAME: ${[...BENCHES.keys()].join(", ")}`;
 
-function options() {
+async function options() {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
@@ -135,7 +138,7 @@ function options() {
   const repeats = values.repeats === undefined ? (isQuick ? 1 : REPEATS) : countOf("--repeats", values.repeats);
   const starts = countOf("--starts", values.starts);
   const host = { dist: values.dist, profileFolder: values.profile };
-  const otherBuild = values.against === undefined ? undefined : buildIn(values.against, bench);
+  const otherBuild = values.against === undefined ? undefined : await otherBuildOf(values.against, bench);
   const leftOut = new Set<string>();
   const leaveOut = (what: string): void => void leftOut.add(what);
   const plan: Plan = { repeats, isQuick, only: values.case?.split(","), layouts, peers, otherBuild, leaveOut };
@@ -148,18 +151,21 @@ function countOf(option: string, text: string): number {
   return count;
 }
 
-/** @param folder - a checkout that was built, an unpacked package, or its `dist` */
-function buildIn(folder: string, { takesBuild }: Bench): OtherBuild {
+/** @param against - the version of a release, a checkout that was built, an unpacked package, or its `dist` */
+async function otherBuildOf(against: string, { takesBuild }: Bench): Promise<OtherBuild> {
   if (takesBuild !== true) throw new MissingPeer("this benchmark cannot be compared with another build");
+  const isRelease = releases().has(against);
+  const folder = isRelease ? await buildOf(against) : against;
   const dist = [join(folder, "dist"), folder].find((path) => existsSync(join(path, "index.js")));
   if (dist === undefined) throw new MissingPeer(`${resolve(folder)} contains no build: run \`npm run build\` there`);
-  return { name: `the build in ${folder}`, hosts: new Hosts({ dist: resolve(dist), profileFolder: undefined }) };
+  const name = isRelease ? `mosaik ${against}` : `the build in ${folder}`;
+  return { name, hosts: new Hosts({ dist: resolve(dist), profileFolder: undefined }) };
 }
 
 async function run(): Promise<number> {
-  let chosen: ReturnType<typeof options>;
+  let chosen: Awaited<ReturnType<typeof options>>;
   try {
-    chosen = options();
+    chosen = await options();
   } catch (error) {
     console.error(`${(error as Error).message}\n${USAGE}`);
     return 2;
