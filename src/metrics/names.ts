@@ -235,7 +235,7 @@ export const METRICS = {
   queueOldestWaiting: gauge(
     "queue_oldest_waiting_seconds",
     "group, queue",
-    "Time since the oldest waiting job first became due. 0 if none waits. A job is `delayed` until its retry.",
+    "Time since the oldest waiting job first became due, or 0. Ignores `delayed` retries.",
   ),
   queueLag: gauge(
     "queue_lag_items",
