@@ -1,22 +1,22 @@
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node:http";
-import type { Server, Socket } from "node:net";
+import type { Http2Stream } from "node:http2";
+import type { Server } from "node:net";
 import { checkOptions, checkTimeout, closeTimeoutOf, type Env, endsWithin, realEnv, wrongCall } from "../env/index.ts";
+import { type Connection, connectionsOf, isHttp2, sessionsOf } from "./connections.ts";
 
 const TIMEOUT_MS = 10_000;
 /** A request that is already on its way arrives within this time, so an idle connection stays open that long. */
 const GRACE_MS = 500;
 
-/** Node's HTTP server sets these fields. An upgraded connection has no parser. */
-type Connection = Socket & { server?: unknown; parser?: unknown; _httpMessage?: ServerResponse | null };
-type ParserList = { all?(): { socket: Connection | null }[] };
 /** HTTP/2 servers lack these methods. */
 type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "closeIdleConnections">>;
 
 /**
- * Closes an HTTP or HTTPS server gracefully, and resolves once its last connection has closed.
+ * Closes an HTTP, HTTPS or HTTP/2 server gracefully, and resolves once its last connection has closed.
  *
  * The server stops listening, and answers the requests in flight with `Connection: close`. An idle connection gets half
- * a second for one last request. Event streams and WebSockets stay open until the timeout, so end them yourself.
+ * a second for one last request. HTTP/2 clients get GOAWAY. Event streams and WebSockets stay open until the timeout,
+ * so end them yourself.
  *
  * @example
  * const server = createServer(handler(network)).listen(9090);
@@ -32,7 +32,10 @@ export async function closeServer(
 ): Promise<void> {
   if (typeof Reflect.get(Object(server), "getConnections") !== "function") {
     const fix = "in Express, pass the result of `app.listen()`, and in Fastify, `app.server`";
-    throw wrongCall("server", `\`closeServer\` expects a server of \`node:http\` or \`node:https\`: ${fix}`);
+    throw wrongCall(
+      "server",
+      `\`closeServer\` expects a server of \`node:http\`, \`node:https\` or \`node:http2\`: ${fix}`,
+    );
   }
   checkOptions(options, ["timeoutMs"], { elsewhere: {} });
   const timeoutMs = checkTimeout(closeTimeoutOf(options.timeoutMs) ?? TIMEOUT_MS);
@@ -41,10 +44,19 @@ export async function closeServer(
   // Keep-alive ends only afterwards, or its clients would reconnect to a port that is about to reset them.
   await acceptBacklog(env, server, Math.min(GRACE_MS, timeoutMs));
   const onRequest = (_request: IncomingMessage, response: ServerResponse): void => endKeepAlive(response);
-  server.prependListener("request", onRequest);
+  const onStream = ({ session }: Http2Stream): void => session?.close();
+  // The first `request` listener would switch an HTTP/2 server to Node's compatibility API.
+  if (!isHttp2(server) || server.listenerCount("request") > 0) server.prependListener("request", onRequest);
+  server.prependListener("stream", onStream);
   for (const { _httpMessage } of connectionsOf(server)) endKeepAlive(_httpMessage);
+  closeSessions(server);
   await drain(env, server, endUs);
-  server.off("request", onRequest);
+  server.off("request", onRequest).off("stream", onStream);
+}
+
+/** Sends GOAWAY. Each session closes once its requests have finished. */
+function closeSessions(server: Server): void {
+  for (const session of sessionsOf(server)) session.close();
 }
 
 /** Has no effect once the headers are sent. Such a connection closes after its next request, or when it is idle. */
@@ -71,12 +83,17 @@ async function drain(env: Env, server: AnyServer, endUs: number): Promise<void> 
   const closed = Promise.all([stopListening(server), ...closes]);
   while (leftMs() > 0) {
     const connections = connectionsOf(server);
-    const idle = connections.filter(isIdle).map((connection) => ({ connection, bytes: connection.bytesRead }));
+    // A closed HTTP/2 session waits for its client to disconnect, which a client in an idle pool never does.
+    const idle = connections
+      .filter((connection) => isIdle(connection) || (isHttp2(server) && connection.writableFinished))
+      .map((connection) => ({ connection, bytes: connection.bytesRead }));
     if (await endsWithin(env, Math.max(1, Math.min(GRACE_MS, leftMs())), closed)) return;
     // If the event loop was blocked, requests may be waiting in the sockets.
     await afterPendingIo(env);
     for (const { connection, bytes } of idle) if (connection.bytesRead === bytes) connection.destroy();
     if (connections.length === 0) server.closeIdleConnections?.();
+    // A TLS handshake may have ended meanwhile.
+    closeSessions(server);
   }
   for (const connection of connectionsOf(server)) connection.destroy();
   server.closeAllConnections?.();
@@ -112,25 +129,6 @@ function stopListening(server: AnyServer): Promise<unknown> {
   const closed = new Promise((resolve) => server.close(resolve));
   Object.assign(server, { closeIdleConnections });
   return closed;
-}
-
-/**
- * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets and TLS
- * handshakes, and the process's handles lack the TLS sockets that carry the responses, so this combines both. Bun has a
- * different list. On a runtime that has none of them, only new requests get `Connection: close`, and the server's own
- * methods close the connections.
- */
-function connectionsOf(server: Server): Connection[] {
-  const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];
-  const handles: Connection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
-  const ofBun = hiddenField<Set<Connection>>(server, "http.server.trackedConnections") ?? [];
-  const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles, ...ofBun]);
-  return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
-}
-
-function hiddenField<T>(server: Server, name: string): T | undefined {
-  const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === name);
-  return key && Reflect.get(server, key);
 }
 
 function isIdle({ _httpMessage, parser, bytesRead }: Connection): boolean {

@@ -118,7 +118,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Only the types of requests, which the program's own server takes.
   { path: /^src\/(http\/handler|gateway\/(node-http|server-shutdown))\.ts$/, names: names("node:http") },
   // Closes the application's real server, whose connections only the process can list.
-  { path: /^src\/http\/close-server\.ts$/, names: names("node:http node:net process") },
+  { path: /^src\/http\/(close-server|connections)\.ts$/, names: names("node:http node:http2 node:net process") },
   // Packages that use a store say by dates when something ends.
   { path: /^src\/adapters\//, names: names("Date") },
   // Tickets say by dates when they end. Their time comes from `runningEnv`.

@@ -1,0 +1,59 @@
+import { subscribe } from "node:diagnostics_channel";
+import type { ServerResponse } from "node:http";
+import type { Http2Session } from "node:http2";
+import type { Server, Socket } from "node:net";
+
+/** Node's HTTP server sets these fields. An upgraded connection has no parser. */
+export type Connection = Socket & { server?: Server; parser?: unknown; _httpMessage?: ServerResponse | null };
+type ParserList = { all?(): { socket: Connection | null }[] };
+
+const TLS_SOCKETS = new WeakMap<Server, Set<Connection>>();
+
+// Before Node 24, nothing leads from an HTTP/2 server to its TLS sockets, so they are recorded as they connect.
+subscribe("net.server.socket", (message) => {
+  const { server } = (message as { socket: Connection }).socket;
+  if (server && isHttp2(server)) trackTlsSockets(server);
+});
+
+export function isHttp2(server: Server): boolean {
+  return "updateSettings" in server;
+}
+
+function trackTlsSockets(server: Server): void {
+  if (TLS_SOCKETS.has(server)) return;
+  const sockets = new Set<Connection>();
+  TLS_SOCKETS.set(server, sockets);
+  server.on("secureConnection", (socket: Connection) => {
+    sockets.add(socket);
+    socket.once("close", () => sockets.delete(socket));
+  });
+}
+
+/**
+ * Node has no documented way to list the connections of a running server. Its list of parsers lacks WebSockets, HTTP/2
+ * and TLS handshakes, and the process's handles lack the TLS sockets that carry the responses, so this combines both
+ * with the recorded sockets. Bun has a different list. On a runtime that has none of them, only new requests get
+ * `Connection: close` or GOAWAY, and the server's own methods close the connections.
+ */
+export function connectionsOf(server: Server): Connection[] {
+  const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];
+  const handles: Connection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
+  const ofBun = hiddenField<Set<Connection>>(server, "http.server.trackedConnections") ?? [];
+  const recorded = TLS_SOCKETS.get(server) ?? [];
+  const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles, ...ofBun, ...recorded]);
+  return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
+}
+
+/** A socket holds its session in an undocumented field, whose key is not stable, so this searches the values. */
+export function sessionsOf(server: Server): Http2Session[] {
+  if (!isHttp2(server)) return [];
+  const fields = connectionsOf(server).flatMap((socket) =>
+    Reflect.ownKeys(socket).map((key) => Reflect.get(socket, key)),
+  );
+  return fields.filter((field) => typeof field?.goaway === "function");
+}
+
+function hiddenField<T>(server: Server, name: string): T | undefined {
+  const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === name);
+  return key && Reflect.get(server, key);
+}
