@@ -9,6 +9,7 @@ import { freePorts } from "../../support/children.ts";
 import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { ROOT } from "../../support/root.ts";
 import { ShopProcesses, type ShopProgram, SLOTS } from "./application-processes.ts";
+import { expectEnd, openEventStream } from "./event-streams.ts";
 import { copyProject, installWithNpm } from "./project.ts";
 import { printedBy, until, withThree } from "./recipe-processes.ts";
 import { run } from "./run.ts";
@@ -50,28 +51,7 @@ async function install(project: string, pack: string): Promise<void> {
   await run(project, "sh", ["-ec", commands], { npm_config_ignore_scripts: "true", npm_config_audit: "false" });
 }
 
-interface EventStream {
-  text: string;
-  /** It is `broken` if the server cut the connection instead of ending the response. */
-  state: "open" | "ended" | "broken";
-}
-
-/** Resolves once the server has subscribed. */
-async function openStream(url: string): Promise<EventStream> {
-  const { body } = await fetch(`${url}/orders/events`);
-  const stream: EventStream = { text: "", state: "open" };
-  body?.pipeTo(new WritableStream({ write: (bytes) => void (stream.text += Buffer.from(bytes)) })).then(
-    () => (stream.state = "ended"),
-    () => (stream.state = "broken"),
-  );
-  await until(async () => stream.text.includes("event: reload"));
-  return stream;
-}
-
-async function expectEnd(stream: EventStream | undefined): Promise<void> {
-  await until(async () => stream?.state !== "open");
-  equal(stream?.state, "ended");
-}
+const openStream = (url: string) => openEventStream(`${url}/orders/events`, "event: reload");
 
 async function placeOrder(url: string, item = "tea", status = 201): Promise<string> {
   const response = await fetch(`${url}/orders`, { method: "POST", headers: HEADERS, body: JSON.stringify({ item }) });

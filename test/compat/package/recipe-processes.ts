@@ -40,12 +40,18 @@ export interface RecipeProcess {
 
 export type Three = readonly [RecipeProcess, RecipeProcess, RecipeProcess];
 
-/** Runs `check` once all three processes are ready. @param last - the arguments of the third process */
+/**
+ * Runs `check` once all three processes are ready.
+ *
+ * @param last - the arguments of the third process
+ * @param node - the executable
+ */
 export async function withThree(
   project: string,
   args: readonly string[],
   last: readonly string[],
   check: (three: Three) => Promise<void>,
+  node = process.execPath,
 ): Promise<void> {
   const ports = await freePorts(6);
   const peers = ports.slice(3).map((port) => `127.0.0.1:${port}`);
@@ -54,7 +60,7 @@ export async function withThree(
     const at = started.length;
     const own = { PORT: `${ports[at]}`, MOSAIK_LISTEN: peers[at], MOSAIK_BOOTSTRAP: peers.join() };
     const env = { PATH: process.env["PATH"], ...commonVariables(project), ...own };
-    const child = spawn(process.execPath, given, { cwd: project, env, detached: true });
+    const child = spawn(node, given, { cwd: project, env, detached: true });
     const one = { url: `http://127.0.0.1:${ports[at]}`, child, printed: "" };
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (one.printed += text));
     started.push(one);

@@ -14,6 +14,7 @@ import { RELEASED } from "./released.ts";
 import { RUNTIMES } from "./runtimes.ts";
 import { SHARDS } from "./shards.ts";
 import { STORE_RECIPES } from "./store-recipes.ts";
+import { SVELTEKIT } from "./sveltekit.ts";
 import type { Trial } from "./trial.ts";
 import { VITE } from "./vite.ts";
 
@@ -31,6 +32,7 @@ export const TRIALS: readonly Trial[] = [
   ...STORE_RECIPES,
   KEYV,
   VITE,
+  SVELTEKIT,
   ...MANAGERS,
   ...PROJECTS,
   ...RUNTIMES,
