@@ -10,7 +10,6 @@ type OrderRoute = { Params: { trader: string; id: string }; Body: Omit<Order, "i
 const network = await Network.fromEnv("exchange", { nodeName: "gateway" });
 const matchers = network.services.connect(PlaceOrder);
 const app = Fastify({ return503OnClosing: false });
-app.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 })); // Fastify fails a hook after 10 s
 
 // The trader chooses the id, so a request that got no answer can be sent again, to any gateway.
 app.put<OrderRoute>("/orders/:trader/:id", async (request, reply) => {
@@ -24,6 +23,11 @@ app.put<OrderRoute>("/orders/:trader/:id", async (request, reply) => {
     console.warn(`order ${order.data.id}: ${error}`);
     return reply.code(503).send({ error: "The order may have been placed. Send it again with the same id." });
   }
+});
+
+// Register this plugin last, so that other plugins can end their event streams first.
+app.register(async (last) => {
+  last.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 })); // Fastify fails a hook after 10 s
 });
 
 for (const signal of ["SIGINT", "SIGTERM"])

@@ -50,8 +50,10 @@ export async function buildApp(network: Network, shop: Shop, options: AppOptions
 
   addRoutes(app, shop);
   addLiveUpdates(app, network);
-  // This comes last, so that the event streams have ended. Fastify fails a hook after 10 s.
-  app.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 }));
+  // Register this plugin last, so that its hook runs after those that end event streams.
+  app.register(async (last) => {
+    last.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 })); // Fastify fails a hook after 10 s
+  });
   return app;
 }
 

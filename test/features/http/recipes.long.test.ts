@@ -1,7 +1,7 @@
 // The Fastify and Hono recipes, each as one of three nodes. `test/compat/package/frameworks.ts` runs all recipes as real processes.
 import { deepEqual, equal } from "node:assert/strict";
 import { once } from "node:events";
-import { get } from "node:http";
+import { get, type ServerResponse } from "node:http";
 import { it, type TestContext } from "node:test";
 import { transformSync } from "esbuild";
 import fastify, { type FastifyInstance } from "fastify";
@@ -18,7 +18,7 @@ const MODULES = {
 };
 
 /** Runs a recipe's file with variables that point to two other nodes. */
-async function start<Exports>(t: TestContext, heading: string, file: string) {
+async function start<Exports>(t: TestContext, heading: string, file: string, modules: object = MODULES) {
   const first = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
   const bootstrap = first.status().addresses;
   const others = [first, await Network.create("shop", { listen: "127.0.0.1:0", logger: false, bootstrap })];
@@ -32,7 +32,7 @@ async function start<Exports>(t: TestContext, heading: string, file: string) {
   const { env } = process;
   process.env = { ...env, ...variables, MOSAIK_EXPECT: "3" };
   try {
-    const exports = (await AsyncFunction("modules", `${code}return { app, network };`)(MODULES)) as Exports;
+    const exports = (await AsyncFunction("modules", `${code}return { app, network };`)(modules)) as Exports;
     return { ...exports, formGroup: () => others.map((other) => other.collections.join("web", { expect: 3 })) };
   } finally {
     process.env = env;
@@ -61,6 +61,27 @@ it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM, ev
   await once(app.server, "upgrade");
   await listeners.get("SIGTERM")?.();
   equal(network.status().closing, true);
+});
+
+it("the Fastify recipe lets a plugin end its event stream", async (t) => {
+  t.mock.method(process, "once", () => {});
+  const withEvents = (options: object) => {
+    const app = fastify(options);
+    app.register(async (plugin) => {
+      let stream: ServerResponse | undefined;
+      plugin.get("/events", (_request, reply) => {
+        stream = reply.hijack().raw;
+        stream.write("hello, ");
+      });
+      plugin.addHook("preClose", async () => void stream?.end("goodbye"));
+    });
+    return app;
+  };
+  const modules = { ...MODULES, fastify: { default: withEvents } };
+  const { app } = await start<{ app: FastifyInstance }>(t, "Fastify", "server.ts", modules);
+  const events = await fetch(`${app.listeningOrigin}/events`);
+  const [text] = await Promise.all([events.text(), app.close()]);
+  equal(text, "hello, goodbye");
 });
 
 it("the Hono recipe becomes ready, serves, and is not ready once its node closes", async (t) => {
