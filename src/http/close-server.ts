@@ -2,7 +2,7 @@ import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node
 import type { Http2Stream } from "node:http2";
 import type { Server } from "node:net";
 import { checkOptions, checkTimeout, closeTimeoutOf, type Env, endsWithin, realEnv, wrongCall } from "../env/index.ts";
-import { type Connection, connectionsOf, isHttp2, sessionsOf } from "./connections.ts";
+import { connectionsOf, type HttpConnection, isHttp2, sessionsOf } from "./connections.ts";
 
 const TIMEOUT_MS = 10_000;
 /** A request that is already on its way arrives within this time, so an idle connection stays open that long. */
@@ -131,7 +131,7 @@ function stopListening(server: AnyServer): Promise<unknown> {
   return closed;
 }
 
-function isIdle({ _httpMessage, parser, bytesRead }: Connection): boolean {
+function isIdle({ _httpMessage, parser, bytesRead }: HttpConnection): boolean {
   return !_httpMessage && (Boolean(parser) || bytesRead === 0);
 }
 

@@ -4,14 +4,14 @@ import type { Http2Session } from "node:http2";
 import type { Server, Socket } from "node:net";
 
 /** Node's HTTP server sets these fields. An upgraded connection has no parser. */
-export type Connection = Socket & { server?: Server; parser?: unknown; _httpMessage?: ServerResponse | null };
-type ParserList = { all?(): { socket: Connection | null }[] };
+export type HttpConnection = Socket & { server?: Server; parser?: unknown; _httpMessage?: ServerResponse | null };
+type ParserList = { all?(): { socket: HttpConnection | null }[] };
 
-const TLS_SOCKETS = new WeakMap<Server, Set<Connection>>();
+const TLS_SOCKETS = new WeakMap<Server, Set<HttpConnection>>();
 
 // Before Node 24, nothing leads from an HTTP/2 server to its TLS sockets, so they are recorded as they connect.
 subscribe("net.server.socket", (message) => {
-  const { server } = (message as { socket: Connection }).socket;
+  const { server } = (message as { socket: HttpConnection }).socket;
   if (server && isHttp2(server)) trackTlsSockets(server);
 });
 
@@ -21,9 +21,9 @@ export function isHttp2(server: Server): boolean {
 
 function trackTlsSockets(server: Server): void {
   if (TLS_SOCKETS.has(server)) return;
-  const sockets = new Set<Connection>();
+  const sockets = new Set<HttpConnection>();
   TLS_SOCKETS.set(server, sockets);
-  server.on("secureConnection", (socket: Connection) => {
+  server.on("secureConnection", (socket: HttpConnection) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
   });
@@ -35,10 +35,10 @@ function trackTlsSockets(server: Server): void {
  * with the recorded sockets. Bun has a different list. On a runtime that has none of them, only new requests get
  * `Connection: close` or GOAWAY, and the server's own methods close the connections.
  */
-export function connectionsOf(server: Server): Connection[] {
+export function connectionsOf(server: Server): HttpConnection[] {
   const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];
-  const handles: Connection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
-  const ofBun = hiddenField<Set<Connection>>(server, "http.server.trackedConnections") ?? [];
+  const handles: HttpConnection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
+  const ofBun = hiddenField<Set<HttpConnection>>(server, "http.server.trackedConnections") ?? [];
   const recorded = TLS_SOCKETS.get(server) ?? [];
   const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles, ...ofBun, ...recorded]);
   return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
