@@ -202,11 +202,16 @@ export class GatewayCore {
     grant: Grant,
     open: OpenRequest,
   ): Caller {
-    const { host } = this.#requireParts();
+    const { host, collections } = this.#requireParts();
     const { state } = host.group;
+    const mayBeStale = (): boolean =>
+      isWeak || (host.member.isCatchingUp && calls.length > 0 && calls.every((call) => collections.isLeaseCall(call)));
     // A member that is not online cannot tell whose history is the older one.
-    if (!host.member.readsReplica || !(state === "online" || (isWeak && (history ?? host.history) === host.history)))
-      throw host.offline(`this gateway's member is not online, but \`${state}\`: use another gateway, or retry later`);
+    if (
+      !host.member.readsReplica ||
+      !(state === "online" || (mayBeStale() && (history ?? host.history) === host.history))
+    )
+      throw host.notOnline();
     return {
       grant,
       calls,

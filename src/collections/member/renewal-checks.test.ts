@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Replicas } from "../../../test/features/collections/replicas.ts";
 import { VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
-import { DecodeError } from "../../wire/index.ts";
+import { ByteWriter, DecodeError } from "../../wire/index.ts";
 import { acquireLock, expire, KIND } from "../state/index.ts";
 import { type ExtendableLease, LeaseHeartbeat, readClocks } from "./lease-heartbeat.ts";
 import { RenewalChecks } from "./renewal-checks.ts";
@@ -18,6 +18,8 @@ const ACQUIRE = acquireLock(
 /** The first renewal is sent after a third of the lease, and asked about a tenth later. */
 const [SENT_MS, ASKED_MS] = [2_000, 2_600];
 const RENEWAL = { call: 9 };
+/** A `notAfterMs` that no test reaches. */
+const FAR_MS = new ByteWriter().varint(2 ** 45).finish();
 
 /** Client 1 holds a lock, its replica applies nothing more, and it has just asked about its first renewal. */
 function afterQuestion(title: string, play: (scene: Awaited<ReturnType<typeof open>>) => unknown): void {
@@ -68,7 +70,7 @@ async function open(world: VirtualWorld) {
     replicas.timeMs += LEASE_MS;
     replicas.write([expire("locks", KIND.locks, "k")], { client: 2 });
   };
-  return { world, sleep, replicas, voter, heartbeat, question, deliver, expireLock };
+  return { world, sleep, replicas, voter, checks, questions, name, heartbeat, question, deliver, expireLock };
 }
 
 afterQuestion("a voter answers only once it has applied the renewal", ({ replicas, voter, question }) => {
@@ -114,8 +116,30 @@ afterQuestion("a lease that ran out before its timer fired stays lost", async ({
 afterQuestion("questions and answers keep their bytes, and may grow", ({ replicas, voter, question, deliver }) => {
   replicas.write([], RENEWAL);
   deepEqual([...question], [1, 9, 5, ...Buffer.from("locks"), 0, 1, ...Buffer.from("k"), 1, 1, 0]);
-  deepEqual([...(voter.answer(Uint8Array.of(...question, 7)) ?? [])], [1, 9, 1, 1, 1]);
+  deepEqual([...(voter.answer(question) ?? [])], [1, 9, 1, 1, 1]);
+  deepEqual([...(voter.answer(Uint8Array.of(...question, 1, ...FAR_MS, 7)) ?? [])], [1, 9, 1, 1, 1, 1]);
   equal(deliver(Uint8Array.of(2, 9, 1, 1, 1)), 0, "the answer is for a previous process");
   equal(deliver(Uint8Array.of(1, 9, 1, 1, 1, 7)), SENT_MS);
   throws(() => voter.answer(question.subarray(0, -1)), DecodeError);
+});
+
+afterQuestion("a session's renewal counts only if the voter knows that it was in time", async (scene) => {
+  const { replicas, voter, checks, questions, name, sleep } = scene;
+  const confirmed: boolean[] = [];
+  const session = { client: 1, notAfterMs: replicas.timeMs + 1_000 };
+  const stop = checks.start(
+    { call: 20, session, leases: () => [name], onConfirmed: (isHeld) => confirmed.push(isHeld(name)) },
+    10,
+  );
+  await sleep(15);
+  const question = questions.at(-1) as Uint8Array;
+  replicas.write([], { call: 20 });
+  checks.onAnswer(Uint8Array.of(1, 20, 1, 1, 1));
+  deepEqual(confirmed, [], "a voter of 0.10.0 has ignored the session");
+  checks.onAnswer(voter.answer(question) as Uint8Array);
+  deepEqual(confirmed, [true]);
+  replicas.timeMs += 2_000;
+  replicas.write([], { client: 2 });
+  equal(voter.answer(question), undefined);
+  stop();
 });

@@ -22,10 +22,18 @@ export interface LeaseName {
   readonly number: number;
 }
 
+/** The renewal of a remote session. The group records no answer for it, and skips it after `notAfterMs`. */
+export interface SessionRenewal {
+  readonly client: number;
+  readonly notAfterMs: number;
+}
+
 /** A renewal that this member's replica has not applied yet. */
 export interface PendingRenewal {
   /** The number of its command. */
   readonly call: number;
+  /** Set if the leases are the locks of a remote session. `call` is then a command that follows that renewal. */
+  readonly session?: SessionRenewal | undefined;
   /** The leases that it would extend. */
   leases(): Iterable<LeaseName>;
   /** A voter has applied the renewal, and still had these leases afterwards. */
@@ -46,8 +54,9 @@ export interface RenewalChecksOptions {
  * members.
  *
  * A question is `client, call`, a list of `collection, key, token, number`, and an empty name that ends the list. An
- * answer is `client, call, count`, and the `token, number` of each lease that is still held. Both may gain fields at
- * the end.
+ * answer is `client, call, count`, and the `token, number` of each lease that is still held. For a remote session,
+ * the question continues with its `client, notAfterMs`, and the answer with its `client`. Both may gain fields at the
+ * end.
  */
 export class RenewalChecks {
   readonly #options: RenewalChecksOptions;
@@ -89,11 +98,16 @@ export class RenewalChecks {
     if (state === undefined || outcome === undefined) return undefined;
     // Any command renews its client's locks, but a worker's renewal can fail.
     const hasSucceeded = "answer" in outcome && outcome.answer === true;
-    const held = [...readLeases(reader)].filter(
-      (lease) => holdsLock(state, client, lease) || (hasSucceeded && holdsJob(state, lease)),
+    const leases = [...readLeases(reader)];
+    const session = reader.remaining > 0 ? { client: reader.varint(), notAfterMs: reader.varint() } : undefined;
+    // The group may have skipped the session's renewal.
+    if (session !== undefined && state.timeMs > session.notAfterMs) return undefined;
+    const held = leases.filter(
+      (lease) => holdsLock(state, session?.client ?? client, lease) || (hasSucceeded && holdsJob(state, lease)),
     );
     const writer = new ByteWriter().varint(client).varint(call).varint(held.length);
     for (const { token, number } of held) writer.varint(token).varint(number);
+    if (session !== undefined) writer.varint(session.client);
     return writer.finish();
   }
 
@@ -106,6 +120,8 @@ export class RenewalChecks {
     const held = new Set<string>();
     for (let left = reader.count(QUESTION_BYTES_MAX, 2); left > 0; left--)
       held.add(idOf({ token: reader.varint(), number: reader.varint() }));
+    // A voter of 0.10.0 ignores the session, so it has answered about this process's own locks.
+    if (renewal.session !== undefined && (reader.remaining === 0 || reader.varint() !== renewal.session.client)) return;
     renewal.onConfirmed((lease) => held.has(idOf(lease)));
   }
 
@@ -117,7 +133,10 @@ export class RenewalChecks {
       writer.varint(token).varint(number);
       if (writer.length >= QUESTION_BYTES_MAX) break;
     }
-    if (writer.length > headBytes) this.#options.ask(writer.text("").finish());
+    if (writer.length === headBytes) return;
+    writer.text("");
+    if (renewal.session !== undefined) writer.varint(renewal.session.client).varint(renewal.session.notAfterMs);
+    this.#options.ask(writer.finish());
   }
 }
 

@@ -27,10 +27,18 @@ import {
 
 /** What a waiting call counts in addition to its command, so that small writes are bounded too. */
 const CALL_BYTES = 1_024;
-/** The commands of gateways free room too, but do not report that here. */
+/** Not every command that frees room reports that here. */
 const RECHECK_MS = 20;
 /** How long a release waits for the writes under its lock. That outlasts the place of a dead process in the line. */
 const RELEASE_MS = 5_000;
+/** Stands for the writes of a remote client. It has no keys, because the client keeps them in order. */
+const REMOTE: OrderedRequest = { operations: [] };
+
+/** A wait ends at `lastUs` on the monotonic clock, or when `signal` aborts. */
+export interface WaitLimit {
+  readonly lastUs: number;
+  readonly signal: AbortSignal | undefined;
+}
 
 export interface WriteQueueOptions {
   readonly env: Env;
@@ -101,6 +109,11 @@ export class WaitingWrites {
     return this.#calls.size === 0;
   }
 
+  /** A new write has to wait, whatever its keys are. */
+  get lacksRoom(): boolean {
+    return this.#ready.length > 0 || !this.#options.hasRoom();
+  }
+
   /**
    * Admits a new call. Renewals, releases and expiry never wait here.
    *
@@ -109,7 +122,7 @@ export class WaitingWrites {
    * @throws `overloaded` if it would have to wait, and the queue is full
    */
   admit(number: number, request: OrderedRequest, isHeld: boolean): boolean {
-    const lacksRoom = isHeld || this.#ready.length > 0 || !this.#options.hasRoom();
+    const lacksRoom = isHeld || this.lacksRoom;
     const mayConflict = canConflict(request);
     if ((!lacksRoom && !mayConflict && this.isEmpty) || isUrgent(request)) return false;
     const isFull = this.#bytes >= LIMITS.waitingWritesBytesMax;
@@ -150,11 +163,7 @@ export class WaitingWrites {
    * @param send - its argument is true if the call has waited for others, which have probably changed what it read
    * @throws `overloaded` at `lastUs`, or if the call was overtaken; the reason of `signal`; `closed`
    */
-  wait<T>(
-    number: number,
-    { lastUs, signal }: { readonly lastUs: number; readonly signal: AbortSignal | undefined },
-    send: (wasBlocked: boolean) => Promise<T>,
-  ): Promise<T> {
+  wait<T>(number: number, { lastUs, signal }: WaitLimit, send: (wasBlocked: boolean) => Promise<T>): Promise<T> {
     const { env, leaveLine } = this.#options;
     const call = this.#calls.get(number);
     if (call === undefined) return send(false);
@@ -183,6 +192,12 @@ export class WaitingWrites {
       insertInOrder(this.#ready, call);
       this.#schedule();
     });
+  }
+
+  /** Like `wait`, for a remote client's writes, which wait only for room. The gateway limits their memory. */
+  waitForRoom<T>(number: number, limit: WaitLimit, send: () => Promise<T>): Promise<T> {
+    this.#track(number, REMOTE, keysOf(REMOTE));
+    return this.wait(number, limit, send).finally(() => this.end(number));
   }
 
   /** A transaction that runs again may use other keys, and later calls have to wait for those too. */
@@ -242,7 +257,7 @@ export class WaitingWrites {
    * sent again
    */
   beforeRelease(heldAfter: number, isContended: boolean): Promise<unknown> | undefined {
-    const calls = [...this.#calls.values()].filter(({ number }) => number > heldAfter);
+    const calls = [...this.#calls.values()].filter(({ number, request }) => number > heldAfter && request !== REMOTE);
     const isFinal = ({ isSent, canConflict }: Call): boolean => isSent && !canConflict && !isContended;
     return calls.every(isFinal) ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }

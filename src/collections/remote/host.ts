@@ -93,6 +93,11 @@ export class RemoteHost {
     }
   }
 
+  notOnline(): MosaikError {
+    const { state } = this.group;
+    return this.offline(`this gateway's member is not online, but \`${state}\`: use another gateway, or retry later`);
+  }
+
   offline(message: string): MosaikError {
     return mosaikError("group-offline", message, { outcome: "not-applied", details: { state: this.group.state } });
   }

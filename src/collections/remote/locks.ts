@@ -6,6 +6,7 @@ import {
   acquireLock,
   type CollectionsState,
   type LeasePrecondition,
+  type LockClaim,
   LockCollection,
   releaseLock,
 } from "../state/index.ts";
@@ -26,6 +27,7 @@ import type { AnyView, Exposed } from "./exposed.ts";
 import type { RemoteHost } from "./host.ts";
 import type { SessionId } from "./ids.ts";
 import type { RemoteSender } from "./sender.ts";
+import { renewLeases } from "./slow-renewals.ts";
 
 export const LOCK_CALLS = { acquire: ["claim", "leaseMs", "wait"], renew: ["claim", "waitMs"], release: ["claim"] };
 
@@ -34,13 +36,16 @@ interface Claim extends LockRequest {
   readonly number: number;
 }
 
+/** The result of a `renew` call, once its request's renewal has counted. */
+type RenewalResult = (claim: Claim) => number | false;
+
 /** The locks of remote clients. A claim belongs to a session, so it outlives the gateway that took it. */
 export class RemoteLocks {
   readonly #host: RemoteHost;
   readonly #sender: RemoteSender;
   readonly #exposed: ReadonlyMap<unknown, Exposed>;
   /** All `renew` calls of a request share one command and one wait. */
-  readonly #renewals = new WeakMap<Caller, Promise<void>>();
+  readonly #renewals = new WeakMap<Caller, Promise<RenewalResult>>();
 
   constructor(host: RemoteHost, sender: RemoteSender, exposed: ReadonlyMap<unknown, Exposed>) {
     this.#host = host;
@@ -75,13 +80,12 @@ export class RemoteLocks {
 
   async #renew(caller: Caller, claim: Claim): Promise<Positioned<unknown>> {
     if (!this.#renewals.has(caller)) this.#renewals.set(caller, this.#renewAndWait(caller, claim.session));
-    await this.#renewals.get(caller);
-    const state = this.#host.stateFor(caller);
-    return { position: state.position, result: this.#tokenOf(claim, state) };
+    const resultOf = (await this.#renewals.get(caller)) as RenewalResult;
+    return { position: this.#host.stateFor(caller).position, result: resultOf(claim) };
   }
 
   /** Waits until one of the claims is no longer queued. */
-  async #renewAndWait(caller: Caller, session: SessionId): Promise<void> {
+  async #renewAndWait(caller: Caller, session: SessionId): Promise<RenewalResult> {
     const renewals = caller.calls.flatMap((call) => {
       try {
         return call[1] === "renew" ? [this.#parse(call, caller)] : [];
@@ -90,17 +94,45 @@ export class RemoteLocks {
         return [];
       }
     });
-    await this.#sender.renew(caller, session);
+    const claims = renewals.map(({ claim }) => claim);
+    const confirmed = await this.#sendRenewal(caller, session, claims);
+    if (confirmed !== undefined) return confirmed;
+    const fromReplica: RenewalResult = (claim) => this.#tokenOf(claim, this.#host.stateFor(caller));
     const timeoutMs = Math.max(...renewals.map(({ waitMs }) => waitMs));
-    if (timeoutMs === 0) return;
+    if (timeoutMs === 0) return fromReplica;
     caller.endMs += timeoutMs;
-    const names = [...new Set(renewals.map(({ claim }) => claim.collection))];
+    const names = [...new Set(claims.map(({ collection }) => collection))];
     let checkedAt = -1;
     await this.#host.waitFor(caller, { timeoutMs, signal: caller.interruption() }, (state) => {
       if (names.every((name) => (state.find(name)?.changedAt ?? Number.POSITIVE_INFINITY) <= checkedAt)) return false;
       checkedAt = state.position;
-      return renewals.some(({ claim }) => this.#tokenOf(claim, state) !== 0);
+      return claims.some((claim) => this.#tokenOf(claim, state) !== 0);
     });
+    return fromReplica;
+  }
+
+  /** @returns undefined if the replica has applied the renewal, and otherwise what a voter has confirmed */
+  async #sendRenewal(caller: Caller, session: SessionId, claims: readonly Claim[]): Promise<RenewalResult | undefined> {
+    const host = this.#host;
+    const state = host.stateFor(caller);
+    const known = claims.map((claim) => findClaim(claim, state));
+    // Only a replica that has the renewal can tell a claim that has ended from one that it has not seen yet.
+    const isKnown = state.clients.sessions.get(session.client)?.hash === session.hash && !known.includes(undefined);
+    const held = (isKnown ? claims : []).flatMap(({ collection, key, number }, at) => {
+      const { token, leaseMs } = known[at] as LockClaim;
+      return token === 0 ? [] : [{ collection, key, number, token, leaseMs }];
+    });
+    const isHeld = await renewLeases(host, () => this.#sender.renew(caller, session), {
+      leaseMs: Math.min(...held.map(({ leaseMs }) => leaseMs)),
+      leases: held,
+      session: { client: session.client, notAfterMs: caller.notAfterMs },
+    });
+    if (isHeld === undefined) return undefined;
+    return ({ collection, key, number }) => {
+      const lease = held.find((one) => one.number === number && one.collection === collection && one.key === key);
+      // A queued claim stays queued, because a grant that the replica shows by now may have expired.
+      return lease === undefined ? 0 : isHeld(lease) && host.member.tokenBase + lease.token;
+    };
   }
 
   #parse(call: RemoteCall, caller: Caller): { claim: Claim; options: Readonly<AnyView>; waitMs: number } {
@@ -119,9 +151,13 @@ export class RemoteLocks {
   }
 
   /** The fencing token, 0 if the claim is queued, or false if the group does not have it. */
-  #tokenOf({ collection, key, session, number }: Claim, state: CollectionsState): number | false {
-    const locks = state.find(collection);
-    const token = locks instanceof LockCollection ? locks.find(key, session.client, number)?.token : undefined;
+  #tokenOf(claim: Claim, state: CollectionsState): number | false {
+    const token = findClaim(claim, state)?.token;
     return token === undefined ? false : token && this.#host.member.tokenBase + token;
   }
+}
+
+function findClaim({ collection, key, session, number }: Claim, state: CollectionsState): LockClaim | undefined {
+  const locks = state.find(collection);
+  return locks instanceof LockCollection ? locks.find(key, session.client, number) : undefined;
 }

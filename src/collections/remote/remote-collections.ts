@@ -43,6 +43,13 @@ export class RemoteCollections {
     return this.#exposed.has(name);
   }
 
+  /** True if the call only renews or ends a lock or a job, which a member that is behind can do too. */
+  isLeaseCall([collection, method, , options]: RemoteCall): boolean {
+    const { lockRequestOf, queue } = this.#exposed.get(collection)?.methods ?? {};
+    if (lockRequestOf !== undefined) return method === "renew" || method === "release";
+    return queue !== undefined && ["take", "finish", "fail"].includes(method) && !(Object(options).writes?.length > 0);
+  }
+
   /** Checks the grant and validates the call, without any effect. */
   plan(call: RemoteCall, context: CallContext): Step {
     const [collection, name] = call;
