@@ -235,7 +235,7 @@ export const METRICS = {
   queueOldestWaiting: gauge(
     "queue_oldest_waiting_seconds",
     "group, queue",
-    "Time since the oldest waiting job first became due, or 0. Ignores `delayed` retries.",
+    "Time since the oldest waiting job first became due, or 0. Omits delayed jobs.",
   ),
   queueLag: gauge(
     "queue_lag_items",

@@ -22,6 +22,7 @@ const RETURNS_POSITION = ["acquire", "renew", "changedAt"];
 
 function masked(json: string, method?: unknown): string {
   return JSON.stringify(JSON.parse(json), (key, value) => {
+    if (key === "idempotencyKeys") return value.map((one: unknown) => `<${typeof one}>`);
     const isPosition = key === "result" && value > 0 && RETURNS_POSITION.includes(method as string);
     // Peer ids, job leases and sentences.
     const isLongText = typeof value === "string" && value.length > 32;
