@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import type { Driver, WorkSettings } from "./driver.ts";
-import { dropRequest, loseReply, onFirst, pass } from "./proxy.ts";
+import { dropRequest, loseReply, onFirst, pass, type Rule, startProxy } from "./proxy.ts";
 import type { Scenarios, Setup } from "./scenario.ts";
 
 /** Adds the job `a`, and waits until a new worker runs it. */
@@ -102,6 +102,24 @@ const others: Scenarios = {
     const client = await startJob(setup, { attempts: 1 });
     await client.end(0, "postpone");
     equal((await client.started(1)).attempt, 1);
+  },
+  async "a worker leaves a gateway whose member is behind"({ proxy, gatewayUrl, connect, until }) {
+    const second = await startProxy(gatewayUrl);
+    const takes: string[] = [];
+    const behind =
+      (url: string): Rule =>
+      async (forward, body) => {
+        takes.push(url);
+        const reply = await forward(body.replace(/"waitMs":\d+/, '"waitMs":20'));
+        return { ...reply, body: reply.body.replace('"jobs":[]', '"isBehind":true,$&') };
+      };
+    for (const one of [proxy, second]) one.rule = behind(one.url);
+    const client = connect({ urls: [proxy.url, second.url] });
+    await client.work({});
+    await until(() => takes.length >= 4)
+      .then(() => client.close())
+      .finally(second.close);
+    equal(new Set(takes.slice(0, 4)).size, 2);
   },
   async "a refused run uses none of the default attempts"(setup) {
     const client = await startJob(setup);
