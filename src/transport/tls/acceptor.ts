@@ -7,6 +7,7 @@ import { formatAddress, type HostAndPort } from "../address.ts";
 import { ConnectionLimits, type Slot, type TransportLimits } from "../connection-limits.ts";
 import { type CircuitRoute, type RelaySplices, TOKEN_MARK } from "../relay-splices.ts";
 import type { Address, Protocol, TransportCounters } from "../types.ts";
+import { awaitUnread } from "./await-unread.ts";
 import { plainHost, TlsConnection } from "./connection.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import type { OpenSockets } from "./open-sockets.ts";
@@ -56,7 +57,8 @@ export class Acceptor {
     this.#options = options;
     this.#admission = new ConnectionLimits(options.limits);
     this.#queue = new HandshakeQueue(options.env, LIMITS.handshakesPerTurnMax);
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (tcp) => this.#onTcpConnection(tcp));
+    const serverOptions = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true };
+    this.#server = createServer(serverOptions, (tcp) => this.#onTcpConnection(tcp));
   }
 
   /**
@@ -128,7 +130,7 @@ export class Acceptor {
 
   /** Waits for the client's first bytes, then for its turn. An idle client costs a TCP socket, but no TLS handshake. */
   #awaitHello(tcp: Socket, client: Client): void {
-    const { env, limits, counters, sockets } = this.#options;
+    const { env, limits, counters, sockets, splices } = this.#options;
     tcp.on("close", client.slot.release);
     let leave = (): void => {};
     const deadline = env.after(limits.handshakeTimeoutMs, () => {
@@ -146,12 +148,7 @@ export class Acceptor {
       // The relay limits its circuits, so many nodes behind one NAT do not use up the slots of their address.
       client.slot.release();
     };
-    const onFirstBytes = (): void => {
-      // A client that ends before it has sent anything is dropped. Half-open connections are allowed only after the
-      // handshake.
-      if (tcp.readableLength === 0) tcp.destroy();
-      if (tcp.destroyed) return;
-      if (client.id === undefined && peekByte(tcp) === TOKEN_MARK) return this.#passToSplice(tcp, onSpliced);
+    const enqueue = (): void => {
       leave = this.#queue.add(client.host, () => {
         if (tcp.destroyed) return;
         tcp.off("close", onEarlyClose);
@@ -161,7 +158,17 @@ export class Acceptor {
         });
       });
     };
+    const onFirstBytes = (): void => {
+      // A client that ends before it has sent anything is dropped. Half-open connections are allowed only after the
+      // handshake.
+      if (tcp.readableLength === 0) tcp.destroy();
+      if (tcp.destroyed) return;
+      if (client.id === undefined && peekByte(tcp) === TOKEN_MARK) return this.#passToSplice(tcp, onSpliced);
+      enqueue();
+    };
     tcp.once("close", onEarlyClose);
+    // A relay expects a token before it hands it out, so otherwise a direct client can only start with TLS.
+    if (client.id === undefined && !splices.isExpecting && awaitUnread(tcp, enqueue)) return;
     if (tcp.readableLength > 0) onFirstBytes();
     else tcp.once("readable", onFirstBytes);
   }
