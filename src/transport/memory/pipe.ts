@@ -8,8 +8,12 @@ import type { Introduction } from "./punch.ts";
 
 /** Bytes that may be in flight and unread, like a TCP window. More bytes wait at the sender. */
 const WINDOW_BYTES = 256 * 1024;
-/** Maximum size of a single send or read. */
+/** Maximum size of a single send, and of a read by a receiver that was not blocked. */
 const SEGMENT_BYTES = 64 * 1024;
+/** What Node reads from a TLS socket in one event-loop tick. */
+const TICK_BYTES_MAX = 1280 * 1024;
+/** A delivery that is later than this has waited for a blocked receiver. */
+const BLOCKED_US = 5_000;
 /** The size of a TLS record. A shared link sends in these, so that its connections take turns. */
 const RECORD_BYTES = 16 * 1024;
 
@@ -182,10 +186,12 @@ export class Pipe {
       this.#isStalled = true;
       return;
     }
-    const delayUs = Math.max(0, next.dueUs - env.clock.monotonicUs());
+    const armedUs = env.clock.monotonicUs();
+    const delayUs = Math.max(0, next.dueUs - armedUs);
     this.#timer = env.after(delayUs / 1000, () => {
       this.#timer = undefined;
-      this.#deliverNextItem();
+      const wasBlocked = env.clock.monotonicUs() - armedUs - delayUs > BLOCKED_US;
+      this.#deliverNextItem(wasBlocked ? TICK_BYTES_MAX : SEGMENT_BYTES);
     });
   }
 
@@ -221,7 +227,7 @@ export class Pipe {
     return last?.signal?.type === "reset" ? last : undefined;
   }
 
-  #deliverNextItem(): void {
+  #deliverNextItem(bytesMax: number): void {
     const item = this.#peekDeliverable();
     const env = this.#target.arrivalEnv();
     if (item === undefined) return;
@@ -240,19 +246,19 @@ export class Pipe {
       this.#target.onSignal(item.signal);
       return;
     }
-    const bytes = this.#takeBytes(nowUs);
+    const bytes = this.#takeBytes(nowUs, bytesMax);
     this.#sendWithinWindow(); // also sets the next timer
     this.#target.onBytes(bytes);
   }
 
   /** Takes all runs that have arrived as one, and splits them at `NetworkConditions.cutAt`. */
-  #takeBytes(nowUs: number): Uint8Array {
+  #takeBytes(nowUs: number, bytesMax: number): Uint8Array {
     let available = 0;
     for (const { signal, length, dueUs } of this.#items) {
-      if (signal !== undefined || dueUs > nowUs || available >= SEGMENT_BYTES) break;
+      if (signal !== undefined || dueUs > nowUs || available >= bytesMax) break;
       available += length;
     }
-    available = Math.min(available, SEGMENT_BYTES);
+    available = Math.min(available, bytesMax);
     const cut = this.#conditions.cutAt?.(this.from, this.to, available) ?? available;
     assert(Number.isInteger(cut) && cut >= 1 && cut <= available, "cutAt must return an offset within the chunk");
     let left = cut;
