@@ -3,12 +3,13 @@ import { test } from "node:test";
 import { encodeFrame, KIND } from "./frames.ts";
 import { Bench, DATA, FakeWorld, kindsWritten, Recorder, text } from "./link-bench.test.ts";
 import { PaceWindow } from "./pace-window.ts";
+import { RECEIPT } from "./pacer.ts";
 import { CLOSE, type LinkHandlers } from "./types.ts";
 
 const KiB = 1024;
 
 /** Fills the window, and gets the receipts after this delay. Returns the bytes that it sent. */
-async function round(world: FakeWorld, window: PaceWindow, delayMs: number): Promise<number> {
+async function round(world: FakeWorld, window: PaceWindow, delayMs: number, blockedMs = 0): Promise<number> {
   window.refresh();
   let [bytes, marks] = [0, 0];
   for (; window.room > 0; bytes += 16 * KiB) {
@@ -16,7 +17,7 @@ async function round(world: FakeWorld, window: PaceWindow, delayMs: number): Pro
     if (window.takeMark()) marks++;
   }
   await world.advance(delayMs);
-  for (; marks > 0; marks--) window.onReceipt(world.clock.monotonicMs() + 12_345);
+  for (; marks > 0; marks--) window.onReceipt({ clockMs: world.clock.monotonicMs() + 12_345, blockedMs }, 0);
   return bytes / KiB;
 }
 
@@ -42,6 +43,24 @@ test("the window to a distant peer doubles in each round trip, and starts again 
 test("the window grows even if the round trip is longer than half the timeout", async () => {
   const [first = 0, , , last = 0] = await widths([700, 700, 700, 700]);
   ok(last > 1.5 * first, `${first} KiB, and later ${last}`);
+});
+
+/** The windows of three rounds with a peer that runs tasks of 400 ms, after one round in which it was free. */
+async function busyWidths(roundTripMs: number): Promise<number[]> {
+  const world = new FakeWorld();
+  const window = new PaceWindow(world.clock, 1_000);
+  await round(world, window, roundTripMs);
+  const sent: number[] = [];
+  while (sent.length < 3) sent.push(await round(world, window, 400, 400));
+  return sent;
+}
+
+test("the window to a busy peer opens fourfold per task, up to what it can read", async () => {
+  deepEqual(await busyWidths(1), [256, 1_024, 2_560]);
+});
+
+test("the window to a busy peer on a slow link allows only one task more than the target", async () => {
+  deepEqual(await busyWidths(250), [128, 208, 304]);
 });
 
 const large = (kibibytes: number): Uint8Array => new Uint8Array(kibibytes * KiB).map((_, at) => 97 + (at % 23));
@@ -104,3 +123,8 @@ for (const [what, acceptsPacing, frame] of [
     deepEqual(bob.log, [`closed ${CLOSE.protocolViolation} by us`]);
   });
 }
+
+test("a receipt of 0.10.0 has no blocked time, and a newer one appends it", () => {
+  deepEqual(RECEIPT.decode(Uint8Array.of(7, 7, 7, 7)), { clockMs: 0x07070707 });
+  deepEqual([...RECEIPT.encode({ clockMs: 0x07070707, blockedMs: 0 })], [7, 7, 7, 7, 0, 0, 0, 0]);
+});

@@ -10,20 +10,22 @@ import type { MemberConnections } from "../peers/member-connections.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
+type Connections = Pick<MemberConnections, "get" | "ofMember">;
+
 /**
  * Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while
  * there is no leader.
  */
 export class LeaderRoute {
   readonly #selfId: PeerId;
-  readonly #connections: Pick<MemberConnections, "get">;
+  readonly #connections: Connections;
   readonly #proposer: Proposer;
   readonly #reads: ReadRequests;
   /** The current route. A new term or connection creates a new route, because commands on the old one may be lost. */
   #to: RaftNode | MemberConnection | undefined;
   #term: Term = 0;
 
-  constructor(selfId: PeerId, connections: Pick<MemberConnections, "get">, proposer: Proposer, reads: ReadRequests) {
+  constructor(selfId: PeerId, connections: Connections, proposer: Proposer, reads: ReadRequests) {
     this.#selfId = selfId;
     this.#connections = connections;
     this.#proposer = proposer;
@@ -67,8 +69,12 @@ export class LeaderRoute {
 
   #routeToSelf(raftNode: RaftNode): void {
     this.#reads.setRoute((request) => raftNode.duties.read((index) => this.#reads.onReply(request, index)));
+    const connections = this.#connections;
     this.#proposer.setConnection({
       isFull: false,
+      get busyWindowBytes() {
+        return busyWindowOfQuorum(raftNode, connections);
+      },
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
       },
@@ -102,6 +108,9 @@ export class LeaderRoute {
       get isFull() {
         return connection.isSlow;
       },
+      get busyWindowBytes() {
+        return connection.link.busyWindowBytes ?? 0;
+      },
       get noRoomAt() {
         return connection.status.isFull ? "" : undefined;
       },
@@ -118,6 +127,15 @@ export class LeaderRoute {
     this.#proposer.setConnection(undefined);
     this.#reads.setRoute(undefined);
   }
+}
+
+/** The widest `Link.busyWindowBytes` that the links to enough followers for a quorum have. */
+function busyWindowOfQuorum({ self, driver }: RaftNode, connections: Connections): number {
+  const { voters } = driver.raft;
+  const windows = voters.map((voter) =>
+    voter === self ? Number.POSITIVE_INFINITY : (connections.ofMember(voter)?.link.busyWindowBytes ?? 0),
+  );
+  return voters.length > 1 ? (windows.sort((a, b) => b - a)[Math.floor(voters.length / 2)] ?? 0) : 0;
 }
 
 function pathOf(refusal: MosaikError | undefined): string {

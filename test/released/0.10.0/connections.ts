@@ -15,7 +15,10 @@ export function piecesOfFrame(): string {
   const add = (kind: number, payload: Uint8Array) =>
     frames.push(`${kind}:${payload.length > 16 ? payload.length : hex(payload)}`);
   const window = { room: 1, refresh() {}, onSent() {}, takeMark: () => true };
-  new FramePacer(window as never, { add } as never, () => {}).add(KIND.first, new Uint8Array(20_000));
+  new FramePacer(window as never, { add } as never, { watch() {} } as never, () => {}).add(
+    KIND.first,
+    new Uint8Array(20_000),
+  );
   return frames.join(" ");
 }
 

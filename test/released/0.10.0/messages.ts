@@ -94,7 +94,7 @@ const TIMER_SAMPLES = {
 const groupProofs = [Uint8Array.from(hashBytes("one")), Uint8Array.from(hashBytes("other"))];
 
 export const SAMPLES = byArea({
-  link: { receipt: growing(4_000_000_000, RECEIPT.encode, RECEIPT.decode) },
+  link: { receipt: growing({ clockMs: 4_000_000_000 }, RECEIPT.encode, RECEIPT.decode) },
   discovery: { "entry with unjoined stores": exact(ENTRY, encodeEntry, (bytes) => decodeEntry(bytes, network)) },
   relay: mapValues(RELAY_MESSAGES, (message) => framed(message, writeRelayFrame, relay.decodeMessage)),
   punching: { introduction: INTRODUCTION, "header of a move": MOVE_HEADER },

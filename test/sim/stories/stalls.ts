@@ -107,6 +107,20 @@ story("a member whose application runs long tasks keeps up with the group", asyn
   if (behind > 15) throw new RunViolation("keeps-up", `bob is ${behind} of 60 batches behind`);
 });
 
+story("a member whose application runs long tasks keeps up with megabytes of writes", async (sim) => {
+  const [ada, bob] = await sinks(sim, ["normal", "normal"]);
+  sim.link(ada.node, bob.node, { delayMs: 1 });
+  let isOver = false;
+  const busy = keepBusy(sim.simulation, bob.node, 500, () => isOver);
+  // Five commands arrive during each task, which is more than a link's first window.
+  const put = new Uint8Array(60_000);
+  for (let count = 0; count < 100; count++) await Promise.all([ada.group.execute({ put }), sim.sleep(100)]);
+  const tasks = (ada.group.position - bob.group.position) / 5;
+  isOver = true;
+  await busy;
+  if (tasks > 3) throw new RunViolation("keeps-up", `bob is ${tasks} of 20 tasks behind`);
+});
+
 /** What the members of a group of collections do while they take snapshots. */
 async function watchSnapshots(sim: StorySim, prepare: (nodes: readonly SimulatedNode[]) => void): Promise<void> {
   sim.simulation.groupCode = { ...THIS_CODE, snapshotTurnBytesMin: 0 };
