@@ -60,6 +60,10 @@ export class Log {
     return this.termAt(place.index) === place.term;
   }
 
+  some(isMatch: (entry: Entry) => boolean): boolean {
+    return this.#entries.some(isMatch);
+  }
+
   logPositionAt(index: Index): LogPosition {
     const term = this.termAt(index);
     assert(term !== undefined, `index ${index} must be in the log`);
