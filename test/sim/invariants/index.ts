@@ -242,6 +242,8 @@ type OwnInvariantName =
   | "no-false-problem"
   /** A busy member keeps up. */
   | "keeps-up"
+  /** On a fast network, every write of a burst succeeds and reaches all members, even while a member runs long tasks. */
+  | "burst-succeeds"
   /** Voters take their snapshots in turn. */
   | "free-majority"
   /** All members are `ready` within a minute after an operator replaces, restarts or removes some. */

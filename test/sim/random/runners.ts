@@ -12,6 +12,7 @@ const RUNNERS = new Map<string, run.SeedRunner>([
   ["histories", run.runSeedHistories],
   ["erasure", run.runSeedErasure],
   ["timers", run.runSeedTimers],
+  ["bursts", run.runSeedBursts],
   ["sqlite", run.runSeedSqlite],
   ["sqlite-mixed", run.runSeedSqliteMixed],
   ["jobs", run.runSeedJobs],

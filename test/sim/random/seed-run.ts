@@ -4,6 +4,7 @@ import { runScenario } from "../../../src/sim/simulate.ts";
 import { latestRelease, releaseOf } from "../../compat/builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
+import { runBursts } from "./bursts/run.ts";
 import { runCollections } from "./collections/index.ts";
 import { coreTimelineOf } from "./core-timeline.ts";
 import { runErasure } from "./erasure/index.ts";
@@ -154,6 +155,11 @@ export const runSeedErasure: SeedRunner = async (seed, keepTrace) => {
 /** Runs timers through crashes and pauses. It is not a part of `runSeed`. */
 export const runSeedTimers: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runTimers(seed, keepTrace)), core: undefined };
+};
+
+/** Runs bursts of writes next to long tasks. It is not a part of `runSeed`. */
+export const runSeedBursts: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runBursts(seed, keepTrace)), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */
