@@ -31,7 +31,7 @@ scenario("a sole voter starts its work immediately after a restart, with or with
   for (const from of ["log", "snapshot"]) {
     if (from === "snapshot") await compact(ada);
     const { workMs } = await restart(nodes, ada, ALONE);
-    await nodes.within(50, workMs, `the start from a ${from}`);
+    ok((await workMs) < 50, `the start from a ${from} took ${await workMs} ms`);
   }
 });
 
