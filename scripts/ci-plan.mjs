@@ -13,8 +13,12 @@ import { changedFiles, git, testFoldersOf } from "./test-selection.mjs";
 export const SHARES = 12;
 const DAY_S = 86_400;
 
-/** A change in any area can break these: compatibility with the releases, the package, and the examples and generated pages of the manual. */
+/**
+ * A change in any area can break compatibility with the releases, the package, and the examples and generated pages of the manual. The explorer of
+ * the Raft core also reads `test/mutations`, which belongs to no area.
+ */
 const ALWAYS = [
+  "test/sim/model/core.test.ts",
   "test/released/",
   "test/lint/house/package.long.test.ts",
   "test/lint/house/public-types.long.test.ts",
