@@ -72,6 +72,7 @@ const CAUGHT: { readonly [F in Finding]?: Readonly<Record<string, keyof typeof S
   "the goal is out of reach": {
     "election-left-to-others": "all restart from snapshots",
     "lost-entries-unnoticed": "a store is rolled back",
+    "sole-voter-waits-for-itself": "a sole voter restarts",
   },
 };
 
