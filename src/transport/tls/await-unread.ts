@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { platform, versions } from "node:process";
 import { isNodeRuntime } from "../../env/index.ts";
 
 /** The private part of Node's socket. */
@@ -10,6 +11,15 @@ interface Handle {
 }
 
 const NO_SPACE = new Uint8Array(0);
+const TESTED_NODE_MAX = 26;
+
+/**
+ * If the private part behaved differently, no connection could be accepted, so it is used only where it was tested. Bun
+ * and Deno imitate Node's fields, but not necessarily their effect.
+ */
+export function canAwaitUnread(): boolean {
+  return isNodeRuntime() && platform === "linux" && Number.parseInt(versions.node, 10) <= TESTED_NODE_MAX;
+}
 
 /**
  * Waits until a paused socket has bytes or has ended, and leaves the bytes in the operating system. Afterwards, only a
@@ -24,8 +34,7 @@ const NO_SPACE = new Uint8Array(0);
  */
 export function awaitUnread(tcp: Socket, onReadable: () => void): boolean {
   const handle: Handle | null = Reflect.get(tcp, "_handle");
-  // Bun and Deno imitate Node's fields, but not necessarily their effect.
-  if (!isNodeRuntime() || handle?.useUserBuffer === undefined) return false;
+  if (!canAwaitUnread() || handle?.useUserBuffer === undefined) return false;
   const { onread } = handle;
   handle.useUserBuffer(NO_SPACE);
   handle.onread = () => {

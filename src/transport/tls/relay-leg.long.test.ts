@@ -53,9 +53,9 @@ test("an incomplete token closes its socket when it ends or times out, and stays
   assert.equal(await read(client(second)), "hello");
 });
 
-test("a node without a splice closes a socket at the first byte of a token", async (t) => {
+test("a node without a splice closes a socket that sends a token, without waiting for a handshake", async (t) => {
   const { relay, client } = await startRelay(t);
-  await closed(client(Uint8Array.of(TOKEN_MARK)));
+  await closed(client(new Uint8Array(TOKEN_BYTES).fill(TOKEN_MARK)));
   assert.equal(relay.counters.handshakesTimedOut, 0);
 });
 
