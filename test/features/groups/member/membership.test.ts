@@ -393,7 +393,10 @@ scenario("status, inspect and metrics describe the group, as plain JSON", async 
   const status = network.status();
   equal(status.ready, true);
   const voters = { voters: 3, votersConnected: 3 };
-  deepEqual(status.groups, [{ name: "counter", state: "online", leader: ada.leader, position: 1, ...voters }]);
+  const build = { version: 1, requiredCommands: ["add"] };
+  deepEqual(status.groups, [
+    { name: "counter", state: "online", leader: ada.leader, position: 1, ...voters, ...build },
+  ]);
   const inspected = JSON.parse(JSON.stringify(network.inspect()));
   equal(inspected.version, 1);
   equal(inspected.groups[0].name, "counter");
