@@ -35,7 +35,8 @@ export function walkData(folder: string, start: () => (command: Command) => read
   }
 }
 
-function rerun(text: string, run: (command: Command) => readonly string[]): string {
+/** Returns the text of a data file with the outputs of this run. */
+export function rerun(text: string, run: (command: Command) => readonly string[]): string {
   const out: string[] = [];
   for (const piece of parse(text)) {
     if (piece.type === "text") {
@@ -48,7 +49,8 @@ function rerun(text: string, run: (command: Command) => readonly string[]): stri
   return `${out.join("\n").trimEnd()}\n`;
 }
 
-function runLine(line: string, run: (command: Command) => readonly string[]): readonly string[] {
+/** Returns the output of one command. A failed assertion is output too. */
+export function runLine(line: string, run: (command: Command) => readonly string[]): readonly string[] {
   try {
     return run(parseCommand(line));
   } catch (error) {
