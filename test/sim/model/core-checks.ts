@@ -1,9 +1,10 @@
 /** What the tests of the model in `core.ts` assert about an exploration. */
-import { equal, ok } from "node:assert/strict";
+import { equal, fail, ok } from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Raft } from "../../../src/raft/index.ts";
 import { CoreModel, type Scenario } from "./core.ts";
 import { VIOLATIONS, type Violation } from "./core-invariants.ts";
+import { printViolation } from "./core-trace.ts";
 import { explore } from "./explore.ts";
 
 export type Finding = Violation | "the goal is out of reach";
@@ -18,7 +19,7 @@ function search(Core: typeof Raft, scenario: Scenario, statesMax?: number) {
 
 export function assertCorrect(t: TestContext, Core: typeof Raft, scenario: Scenario, statesMax?: number): void {
   const { found, states, steps, good } = search(Core, scenario, statesMax);
-  equal(found && [...found.trace, found.kind].join("\n"), undefined);
+  if (found !== undefined) fail(printViolation(Core, scenario, found));
   // Without a good state the test would prove nothing.
   ok(good > 0);
   t.diagnostic(`${states} states, ${steps} steps`);

@@ -2,8 +2,7 @@ import { doesNotMatch, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SeededRandom } from "../../../src/env/virtual/seeded-random.ts";
 import { Raft } from "../../../src/raft/index.ts";
-import { RaftBench } from "../../features/raft/bench.ts";
-import { rerun } from "../../features/raft/walk-data.ts";
+import { runInBench } from "../../features/raft/bench.ts";
 import { FIRST_SEED } from "../../support/seeds.ts";
 import { CoreModel, type State, type Trail } from "./core.ts";
 import { VIOLATIONS, type Violation } from "./core-invariants.ts";
@@ -12,11 +11,6 @@ import { SCENARIOS } from "./core-scenarios.ts";
 import { printHistory, printViolation } from "./core-trace.ts";
 import { explore } from "./explore.ts";
 import { openCore, openMutatedCore } from "./open-core.ts";
-
-function runInBench(Core: typeof Raft, text: string): string {
-  const bench = new RaftBench(Core);
-  return rerun(text, (command) => bench.run(command));
-}
 
 /** The positions, such as `3/2`, of the entries that any member has reported as committed. */
 function committedIn(text: string): string[] {
@@ -74,7 +68,9 @@ describe("no step lacks a command", () => {
       let end = start;
       for (let steps = stepsFrom(end); steps.length > 0; steps = stepsFrom(end)) end = random.pick(steps).state;
       // It throws if the bench and the model differ after any event.
-      doesNotMatch(printHistory(Core, scenario, end, title), /^no such /m);
+      const text = printHistory(Core, scenario, end, title);
+      doesNotMatch(text, /^no such /m);
+      equal(runInBench(Raft, text), text);
     }
   });
 

@@ -72,8 +72,12 @@ export function printHistory(Core: typeof Raft, scenario: Scenario, end: State, 
   }
   // This catches a step of the model that changes a member without an event.
   end.members.forEach(compare);
-  const leaders = members.filter(({ raft }) => raft.role === "leader").map(({ name }) => `progress ${name}`);
-  for (const line of ["status", ...names.map((name) => `log ${name}`), ...leaders]) run([line]);
+  run(["status"]);
+  for (const { name, raft } of members) {
+    if (raft.snapshot !== undefined) run([`snapshot ${name}`]);
+    run([`log ${name}`]);
+    if (raft.role === "leader") run([`progress ${name}`]);
+  }
   // Leases may overlap only once the last of them has started.
   const waitsMs = members.map(({ raft, nowMs }) => Math.ceil((raft.lease?.fromMs ?? 0) - nowMs));
   if (scenario.hasLeases === true) run([`time ${Math.max(0, ...waitsMs)}`]);
