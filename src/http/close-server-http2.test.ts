@@ -12,6 +12,8 @@ import { closeServer } from "./close-server.ts";
 const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
 /** The connection preface, with an empty SETTINGS frame. */
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+/** A HEADERS frame that requests `http://a/` on stream 1. */
+const GET = "\0\0\x06\x01\x05\0\0\0\x01\x82\x86\x84\x01\x01a";
 
 /** A server that leaves each response to the test. */
 async function start(t: TestContext, kind: string) {
@@ -68,6 +70,40 @@ for (const kind of ["plain", "TLS", "allowHTTP1"])
       equal(await answer, "last");
       await closed;
     });
+
+    it("closes an idle session that has served a request", async (t) => {
+      const { server, open, request } = await start(t, kind);
+      const session = await open();
+      const { stream, answer } = await request(session);
+      stream.end("last");
+      equal(await answer, "last");
+      await Promise.all([once(session, "goaway"), closeServer(server, NO_TIMEOUT)]);
+    });
+
+    for (const when of ["before", "after"])
+      it(`waits for a stalled client to receive a response that ended ${when} the call`, async (t) => {
+        const { server, address, openSocket } = await start(t, kind);
+        const stalled = openSocket({ allowHalfOpen: true });
+        stalled.write(PREFACE + GET, "latin1");
+        const [[serverSide], [stream]] = await Promise.all([once(server, "connection"), once(server, "stream")]);
+        stream.respond();
+        const end = () => once(stream.end("last"), "close");
+        if (when === "before") await end();
+        // This connection stands in for a clock: it becomes idle last, so no other is closed as idle after it.
+        const unused = connectTcp({ ...address, allowHalfOpen: true }).on("error", () => {});
+        t.after(() => unused.destroy());
+        const unusedClosed = once((await once(server, "connection"))[0], "close");
+        const closed = closeServer(server, NO_TIMEOUT);
+        while (server.listening) await new Promise(setImmediate);
+        if (when === "after") await end();
+        const client = kind === "plain" ? unused : openSocket({ socket: unused, allowHalfOpen: true });
+        client.on("error", () => {}).write(PREFACE);
+        await unusedClosed;
+        await new Promise(setImmediate);
+        equal(serverSide.destroyed, false);
+        match(await text(stalled.end()), /last/);
+        await closed;
+      });
 
     it("answers every request that it has handled, while a proxy sends one on each tick", async (t) => {
       const { server, open } = await start(t, kind);

@@ -5,6 +5,7 @@ import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import express from "express";
 import { Certificate } from "../../test/support/access/authority.ts";
@@ -108,6 +109,18 @@ for (const scheme of ["http", "https"])
       (await request(socket)).end(body);
       const closed = closeServer(server, NO_TIMEOUT);
       await text(idle);
+      equal((await text(socket)).split("\r\n\r\n")[1]?.length, body.length);
+      await closed;
+    });
+
+    it("loses nothing of a response that is still in the kernel when its connection closes", async (t) => {
+      const { server, open, request } = await start(t, scheme);
+      const socket = open();
+      const body = "x".repeat(2 ** 19);
+      (await request(socket)).end(body);
+      const closed = closeServer(server, NO_TIMEOUT);
+      // A kernel with small buffers does not take the whole response before the client reads.
+      await Promise.race([closed, sleep(2_000, undefined, { ref: false })]);
       equal((await text(socket)).split("\r\n\r\n")[1]?.length, body.length);
       await closed;
     });

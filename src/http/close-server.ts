@@ -2,11 +2,18 @@ import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node
 import type { Http2Stream } from "node:http2";
 import type { Server } from "node:net";
 import { checkOptions, checkTimeout, closeTimeoutOf, type Env, endsWithin, realEnv, wrongCall } from "../env/index.ts";
-import { connectionsOf, type HttpConnection, isHttp2, sessionsOf } from "./connections.ts";
+import { connectionsOf, type HttpConnection, isHttp2, sessionOf } from "./connections.ts";
 
 const TIMEOUT_MS = 10_000;
 /** A request that is already on its way arrives within this time, so an idle connection stays open that long. */
 const GRACE_MS = 500;
+
+/**
+ * The connections whose HTTP/2 session was closed before its first request, so they need not wait for their client to
+ * disconnect. Any other may still have a response in the kernel or on the way. If it were destroyed, the client's next
+ * WINDOW_UPDATE would cause a reset, which discards the rest.
+ */
+const UNUSED = new WeakSet<HttpConnection>();
 
 /** HTTP/2 servers lack these methods. */
 type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "closeIdleConnections">>;
@@ -54,9 +61,14 @@ export async function closeServer(
   server.off("request", onRequest).off("stream", onStream);
 }
 
-/** Sends GOAWAY. Each session closes once its requests have finished. */
+/** Sends GOAWAY. Each session ends its side of the connection once its requests have finished. */
 function closeSessions(server: Server): void {
-  for (const session of sessionsOf(server)) session.close();
+  if (!isHttp2(server)) return;
+  for (const connection of connectionsOf(server)) {
+    const session = sessionOf(connection);
+    if (session?.state.lastProcStreamID === 0) UNUSED.add(connection);
+    session?.close();
+  }
 }
 
 /** Has no effect once the headers are sent. Such a connection closes after its next request, or when it is idle. */
@@ -83,9 +95,8 @@ async function drain(env: Env, server: AnyServer, endUs: number): Promise<void> 
   const closed = Promise.all([stopListening(server), ...closes]);
   while (leftMs() > 0) {
     const connections = connectionsOf(server);
-    // A closed HTTP/2 session waits for its client to disconnect, which a client in an idle pool never does.
     const idle = connections
-      .filter((connection) => isIdle(connection) || (isHttp2(server) && connection.writableFinished))
+      .filter((connection) => isIdle(connection) || UNUSED.has(connection))
       .map((connection) => ({ connection, bytes: connection.bytesRead }));
     if (await endsWithin(env, Math.max(1, Math.min(GRACE_MS, leftMs())), closed)) return;
     // If the event loop was blocked, requests may be waiting in the sockets.

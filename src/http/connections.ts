@@ -45,12 +45,9 @@ export function connectionsOf(server: Server): HttpConnection[] {
 }
 
 /** A socket holds its session in an undocumented field, whose key is not stable, so this searches the values. */
-export function sessionsOf(server: Server): Http2Session[] {
-  if (!isHttp2(server)) return [];
-  const fields = connectionsOf(server).flatMap((socket) =>
-    Reflect.ownKeys(socket).map((key) => Reflect.get(socket, key)),
-  );
-  return fields.filter((field) => typeof field?.goaway === "function");
+export function sessionOf(connection: HttpConnection): Http2Session | undefined {
+  const fields = Reflect.ownKeys(connection).map((key) => Reflect.get(connection, key));
+  return fields.find((field) => typeof field?.goaway === "function");
 }
 
 function hiddenField<T>(server: Server, name: string): T | undefined {
