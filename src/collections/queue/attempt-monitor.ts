@@ -10,9 +10,11 @@ const NAMED_MAX = 100;
 interface Streak {
   readonly firstMs: number;
   lastMs: number;
+  /** The last failure, or the end of the backoff after it so far. A retry that is due or running may yet succeed. */
+  failingUntilMs: number;
   count: number;
-  /** The latest job that failed with attempts left. */
-  retriedId: string | undefined;
+  /** The latest attempt that failed with attempts left. */
+  retried?: EndedAttempt;
 }
 
 /**
@@ -48,28 +50,32 @@ export class AttemptMonitor {
     this.#logUnnamed();
     const nowMs = this.#clock.monotonicMs();
     const failing: string[] = [];
-    for (const [name, { firstMs, lastMs, count, retriedId }] of this.#streaks) {
+    for (const [name, streak] of this.#streaks) {
+      const { firstMs, lastMs, count, retried } = streak;
       const queue = state.queues.get(name);
-      const awaitsRetry = retriedId !== undefined && queue?.entries.get(retriedId)?.hasEnded === false;
-      if (queue?.isPaused === true || (!awaitsRetry && nowMs - lastMs >= FAILING.afterMs)) this.#streaks.delete(name);
-      else if (count >= FAILING.attempts && (awaitsRetry ? nowMs : lastMs) - firstMs >= FAILING.afterMs)
-        failing.push(name);
+      const job = retried && queue?.entries.get(retried.id);
+      // One crash fails all of a worker's jobs, so the backoff after it is no sign that attempts keep failing.
+      if (job?.state === "delayed" && retried?.result !== "lost") streak.failingUntilMs = nowMs;
+      const isOver = job?.hasEnded !== false && nowMs - lastMs >= FAILING.afterMs;
+      if (queue?.isPaused === true || isOver) this.#streaks.delete(name);
+      else if (count >= FAILING.attempts && streak.failingUntilMs - firstMs >= FAILING.afterMs) failing.push(name);
     }
     return failing;
   }
 
   #onEnded(attempt: EndedAttempt): void {
-    const { queue, id, result, isLast } = attempt;
+    const { queue, result, isLast } = attempt;
     if (result === "done") return void this.#streaks.delete(queue);
     if (result === "lost") this.#logLoss(attempt);
     // A `Rejection` is the handler's answer, and `on-end-failed` covers the reports.
     if (result === "rejected" || isReportQueue(queue)) return;
     const nowMs = this.#clock.monotonicMs();
-    const streak = this.#streaks.get(queue) ?? { firstMs: nowMs, lastMs: nowMs, count: 0, retriedId: undefined };
+    const streak = this.#streaks.get(queue) ?? { firstMs: nowMs, lastMs: nowMs, failingUntilMs: nowMs, count: 0 };
     this.#streaks.set(queue, streak);
     streak.lastMs = nowMs;
+    streak.failingUntilMs = nowMs;
     streak.count++;
-    if (!isLast) streak.retriedId = id;
+    if (!isLast) streak.retried = attempt;
   }
 
   /** Not throttled like a worker's warnings, because any of the worker's jobs may be the one that killed it. */

@@ -3,7 +3,7 @@ import { deepEqual } from "node:assert/strict";
 import { defineQueue, Rejection } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
-import { observer, times, voter } from "./setup.ts";
+import { Held, LEASE, observer, times, voter } from "./setup.ts";
 
 const SEEDS = [1];
 const Charges = defineQueue<string>("charges");
@@ -54,6 +54,60 @@ scenario(
       await nodes.sleep(60_000);
     }
     deepEqual(warningsAbout(nodes, "queue-failing"), []);
+  },
+  SEEDS,
+);
+
+const LONG_JOB_MS = 360_000;
+
+for (const [retries, concurrency, backoffMs] of [
+  ["run", 5, 1_000],
+  ["wait for a busy worker", 1, 1_000],
+  ["have a long backoff", 5, LONG_JOB_MS],
+] as const) {
+  scenario(
+    `one crash of a worker is not reported while the retries ${retries}`,
+    async (nodes) => {
+      const queue = (await voter(nodes, "ada")).collection(Charges);
+      const options = { ...LEASE, attemptTimeoutMs: 2 * LONG_JOB_MS };
+      const work = () => nodes.sleep(LONG_JOB_MS);
+      (await observer(nodes, "bob")).collection(Charges).work(work, { ...options, concurrency: 5 });
+      for (let count = 0; count < 5; count++) await queue.add("v", { backoffMs });
+      await nodes.sleep(2_000);
+      nodes.kill("bob");
+      queue.work(work, { ...options, concurrency });
+      await nodes.sleep(LONG_JOB_MS - 10_000);
+      deepEqual(
+        (["running", "waiting", "delayed"] as const)
+          .flatMap((state) => [...queue.jobs(state)])
+          .map(({ failure }) => failure?.reason),
+        times(5, () => "worker-lost"),
+      );
+      deepEqual(warningsAbout(nodes, "queue-failing"), []);
+    },
+    SEEDS,
+  );
+}
+
+scenario(
+  "long jobs are reported only once their retries fail too, and then while the next retries run",
+  async (nodes) => {
+    const queue = (await voter(nodes, "ada")).collection(Charges);
+    const held = new Held();
+    const failRunning = async () => {
+      for (const { reject } of held.all.splice(0)) reject(new Error("401"));
+      await nodes.sleep(10_000);
+    };
+    queue.work(held.handler, { concurrency: 5, attemptTimeoutMs: 2 * LONG_JOB_MS, attempts: 100, backoffMs: 1_000 });
+    await nodes.sleep(1_000);
+    await queue.addMany(times(5, () => ({ value: "v" })));
+    await nodes.sleep(1_000);
+    await failRunning();
+    await nodes.sleep(LONG_JOB_MS);
+    deepEqual(warningsAbout(nodes, "queue-failing"), []);
+    await failRunning();
+    deepEqual(queue.counts.running, 5);
+    await expectProblem(nodes, "ada", "queue-failing", /queue `charges`/);
   },
   SEEDS,
 );
