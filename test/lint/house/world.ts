@@ -73,6 +73,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/transport\/tls\//,
     names: names("node:net node:tls node:os node:dns/promises node:crypto"),
   },
+  // It depends on the system, and on the version of Node.
+  { path: /^src\/transport\/tls\/await-unread\.ts$/, names: names("node:process") },
   { path: /^src\/rendezvous\/(udp|real-host)\.ts$/, names: names("node:dgram node:os node:crypto") },
   { path: /^src\/rendezvous\/mdns\//, names: names("dns-packet") },
   // Real files, and a lock between processes.
