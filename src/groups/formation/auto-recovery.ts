@@ -3,6 +3,7 @@ import { MosaikError, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberContext } from "../driver/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
@@ -49,6 +50,8 @@ export class AutoRecovery {
   readonly #options: AutoRecoveryOptions;
   #leaderless: Outage | undefined;
   #inquiry: Inquiry | undefined;
+  /** The bytes that each of `#membersOf` had sent when the inquiry started. */
+  #receivedBytes = new Map<MemberConnection, number>();
   #attempt: AbortController | undefined;
   #failure: { readonly message: string; readonly atMs: number } | undefined;
 
@@ -86,9 +89,8 @@ export class AutoRecovery {
     // The inquiry starts over later, because answers from before the loss of the majority are outdated.
     if (objection !== undefined) this.#endInquiry();
     if (objection !== undefined) return objection;
-    const { context, directory } = this.#options;
-    this.#inquiry ??= new Inquiry(context, directory, () => context.onChange());
-    const silent = [...new Set([...this.#inquiry.unanswered, ...dropped.names])];
+    this.#inquiry ??= this.#startInquiry(raftNode);
+    const silent = [...new Set([...this.#inquiry.unanswered, ...dropped.names, ...this.#silentConnections])];
     if (silent.length > 0) return noAnswerFrom(silent);
     const failure = this.#failure;
     return failure && this.#nowMs - failure.atMs < ATTEMPT_MS
@@ -96,10 +98,32 @@ export class AutoRecovery {
       : undefined;
   }
 
+  #startInquiry(raftNode: RaftNode): Inquiry {
+    const { context, directory } = this.#options;
+    this.#receivedBytes = new Map(this.#membersOf(raftNode).map((one) => [one, one.link.receivedBytes]));
+    return new Inquiry(context, directory, () => context.onChange());
+  }
+
+  /**
+   * The members that have sent nothing since the inquiry started, not even a keep-alive. A connection looks open for
+   * seconds after a partition, and its last status may understate the member's log, so both sides could go first.
+   */
+  get #silentConnections(): readonly string[] {
+    return [...this.#receivedBytes]
+      .filter(([{ isOpen, link }, bytes]) => isOpen && link.receivedBytes === bytes)
+      .map(([{ peer }]) => this.#describe(peer));
+  }
+
+  /** The connected members that could recover this incarnation too. */
+  #membersOf({ incarnation }: RaftNode): readonly MemberConnection[] {
+    const { connections, roles } = this.#options.context;
+    return connections.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
+  }
+
   #objectionOfMembers(raftNode: RaftNode): string | undefined {
-    const { voters, self, incarnation } = raftNode;
+    const { voters, self } = raftNode;
     const { context, lost, recovery, status } = this.#options;
-    const { connections, selfId, roles } = context;
+    const { connections, selfId } = context;
     const refusal = recovery.refusal();
     if (refusal !== undefined) return refusal.message;
     if (isOnDisk(raftNode, connections.all))
@@ -109,8 +133,7 @@ export class AutoRecovery {
     const silent = voters.filter((voter) => !isKnown(voter));
     if (silent.length > 0) return noAnswerFrom(silent.map((voter) => this.#describe(peerOf(voter))));
     const own = { peer: selfId, status: status() };
-    const members = connections.all.filter((one) => one.status.incarnation === incarnation && roles.mayVote(one));
-    const first = members.find((one) => isCandidate(one.status) && recoversBefore(one, own));
+    const first = this.#membersOf(raftNode).find((one) => isCandidate(one.status) && recoversBefore(one, own));
     return first && `${this.#describe(first.peer)} recovers it`;
   }
 
@@ -143,6 +166,7 @@ export class AutoRecovery {
   #endInquiry(): void {
     this.#inquiry?.end();
     this.#inquiry = undefined;
+    this.#receivedBytes.clear();
   }
 
   #describe(peer: PeerId): string {

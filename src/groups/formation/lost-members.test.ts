@@ -53,6 +53,20 @@ describe("an in-memory member", () => {
     deepEqual(lost.all, []);
   });
 
+  it("whose address leads to this node has exited only if another member reports that too", () => {
+    const { lost } = memory();
+    const own = new DialError("self", "this is ourselves");
+    lost.recordAttempt(peer("ada"), own);
+    equal(lost.hasExited(peer("ada")), false);
+    lost.record([connectionOf("ada").member]);
+    // It may have restarted with the same key.
+    lost.recordAttempt(peer("ada"), silent);
+    lost.recordAttempt(peer("ada"), new DialError("self", "", new AggregateError([own, silent])));
+    equal(lost.hasExited(peer("ada")), false);
+    lost.recordAttempt(peer("ada"), own);
+    equal(lost.hasExited(peer("ada")), true);
+  });
+
   it("with several addresses is lost only if each of them proves its exit", () => {
     const all = (...errors: readonly Error[]) => new DialError("wrong-peer", "", new AggregateError(errors));
     equal(isProofOfEnd(all(refused, taken)), true);

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import { isProofOfEnd } from "../../transport/index.ts";
+import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import { LOST_REPORTED_MAX } from "../peers/frames.ts";
@@ -77,7 +77,15 @@ export class LostMembers {
 
   /** Notes a failed dial to all addresses of a peer. */
   recordAttempt(peer: PeerId, error: Error): void {
-    if (isProofOfEnd(error)) this.#markLost(peer);
+    if (isProofOfEnd(error) || this.#isPredecessor(peer, error)) this.#markLost(peer);
+  }
+
+  /**
+   * True if this node has taken over the address of a peer that it never met. The dial alone proves nothing, because
+   * private addresses repeat, so another member must also have reported that peer as lost.
+   */
+  #isPredecessor(peer: PeerId, error: Error): boolean {
+    return leadsToThisNode(error) && !this.#seen.has(peer) && this.all.some((member) => peerOf(member) === peer);
   }
 
   /** Records lost members, detected here or reported by another member. */
@@ -96,4 +104,9 @@ export class LostMembers {
     const member = this.#seen.get(peer);
     if (member !== undefined) this.record([member]);
   }
+}
+
+function leadsToThisNode(error: unknown): boolean {
+  if (!(error instanceof DialError)) return false;
+  return error.cause instanceof AggregateError ? error.cause.errors.every(leadsToThisNode) : error.failure === "self";
 }

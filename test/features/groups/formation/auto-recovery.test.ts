@@ -166,6 +166,37 @@ for (const removeDeadAfterMs of [5_000, 60_000]) {
   );
 }
 
+scenario("survivors whose connection still looks open after a partition do not both recover", async (nodes) => {
+  // The time is up before the connection times out, and each survivor last reported an older log than it has.
+  const groups = await start(nodes, 5, { tuning: { removeDeadAfterMs: 3_000 } });
+  await groups["c"]?.transferLeadership(nodes.network("c").peerId);
+  await nodes.sleep(2_000);
+  for (let count = 0; count < 3; count++) await groups["c"]?.execute({ add: 1 });
+  await nodes.until(() => groups["a"]?.position === groups["c"]?.position);
+  await nodes.until(() => groups["b"]?.position === groups["c"]?.position);
+  nodes.cut(["a"], ["b"]);
+  for (const name of "cde") nodes.kill(name);
+  await nodes.sleep(20_000);
+  deepEqual(recoverers(nodes), []);
+  nodes.heal();
+  await nodes.sleep(20_000);
+  equal(recoverers(nodes).length, 1);
+  for (const name of "ab") equal(await counted(groups[name] as Counters, "strong"), 10);
+});
+
+scenario("a survivor does not wait for the member that it replaced at its own address", async (nodes) => {
+  await start(nodes, 3);
+  nodes.kill("c");
+  await nodes.sleep(1_000);
+  // Discovery still lists the previous peer, which this one never meets.
+  const [c] = await nodes.online(["c"], OPTIONS);
+  await nodes.sleep(2_000);
+  for (const name of "ab") nodes.kill(name);
+  await nodes.sleep(60_000);
+  deepEqual(recoverers(nodes), ["c"]);
+  equal(await counted(c as Counters, "strong"), 7);
+});
+
 scenario("a member in memory does not recover a group next to a voter on disk", async (nodes) => {
   const fleet = new Fleet(nodes);
   await fleet.join(["a"], { expect: 3 });
