@@ -102,6 +102,16 @@ export type CollectionsInvariantName =
   | "terms-grow"
   /** A member that acknowledges a write has all earlier acknowledged writes, and no two share a position. */
   | "one-history"
+  /** A member has every acknowledged write that its log ever held, in the same order, whichever incarnation it is in now. */
+  | "recovery-keeps-log"
+  /** No member recovers a group while a connected member has a newer log. */
+  | "newest-recovers"
+  /** A group is recovered twice only if an operator's `recover` races with another recovery. */
+  | "one-recovers"
+  /** `autoRecover` waits for `removeDeadAfterMs`, reports `waiting` while a member only times out, and `auto-recovered` afterwards. */
+  | "recovery-needs-proof"
+  /** A returning member reports `outranked` and joins the recovered group, unless it has a command which that group lacks. */
+  | "returns-rejoin"
   /** On any member, `outcomeOf` reports a write as applied exactly if the state contains it. */
   | "outcomes"
   /** `touch` and `clear` succeed in a full group. */

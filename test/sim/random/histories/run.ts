@@ -14,6 +14,7 @@ import { Terms } from "../collections/terms.ts";
 import { comes } from "../nodes/operators.ts";
 import { drawRegions } from "../regions.ts";
 import { drawHistoryPlan, type HistoryPlan } from "./plan.ts";
+import { QuorumLossRun } from "./quorum-loss/run.ts";
 
 const GROUP = "shop";
 const MEMBERS = ["ada", "bob", "cyd"];
@@ -21,12 +22,12 @@ const TUNING = { snapshotEveryEntries: 60, promoteAfterMs: 300 };
 const LOCK_KEYS = 8;
 const WITHIN_MS = 60_000;
 
-/** Runs three members through one or two disasters. Each history must keep its writes, and tokens and terms must grow across all of them. */
+/** Odd seeds are quorum-loss runs, so that any two seeds in a row include both kinds. */
 export async function runHistories(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
   forbidFalseProblems(simulation);
   drawRegions(simulation);
-  const run = new HistoryRun(simulation);
+  const run = seed % 2 === 0 ? new HistoryRun(simulation) : new QuorumLossRun(simulation);
   const verdict = await simulation.world
     .run(() => run.play())
     .then(
@@ -36,6 +37,7 @@ export async function runHistories(seed: number, options: CollectionsRunOptions 
   return simulation.report(verdict, run.context.operations, []);
 }
 
+/** Runs three members through one or two disasters. Each history must keep its writes, and tokens and terms must grow across all of them. */
 class HistoryRun {
   readonly context: CollectionsRunContext;
   readonly #simulation: Simulation;
