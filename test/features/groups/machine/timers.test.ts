@@ -269,7 +269,7 @@ scenario("`mosaik status` counts the timers of a state machine that has them", a
   ok(!statusText("test", await statusOf(nodes), 0).includes("TIMERS"));
   await setMany(network.groups.join("alarms", { machine: alarms(), expect: 1 }), "tea", 7, 60_000);
   const text = statusText("test", await statusOf(nodes), 0);
-  match(text, /VERSION +TIMERS\nalarms .* 2 +7\nplain .* 1 of 1 +0$/m);
+  match(text, /VERSION +TIMERS +REQUIRED COMMANDS\nalarms .* 2 +7 +set\nplain .* 1 of 1 +0$/m);
   deepEqual(
     network.status().groups.map((group) => "timers" in group),
     [true, false],
