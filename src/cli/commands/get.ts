@@ -38,9 +38,6 @@ Reads from a member of the group without joining it. Prints keys as they are and
 values as JSON, or in base64 if the member has opened the collection with a custom codec.
 With only GROUP, prints the name, kind and size of each collection that is not empty.
 
-With --backup, prints what the file contains, including keys that have expired since.
-A backup does not record codecs, so pass --bytes for a collection with a custom one.
-
 Exit codes: 0 printed, 1 not found or too large to print in full, 3 no member
 could answer.`,
   example: "mosaik get shop/flags checkout",

@@ -10,7 +10,7 @@ const OPTIONS = {
   state: { type: "string", value: "NAME", help: "list, delete: only jobs in this state, such as done" },
   key: { type: "string", value: "KEY", help: "list: only jobs with this key" },
   "idempotency-key": { type: "string", value: "KEY", help: "list: only jobs with this name from emit, or this hash" },
-  limit: { type: "string", value: "20", help: "rows to print (default: 20; 5 per state for list without a filter)" },
+  limit: { type: "string", value: "20", help: "rows to print (default: 20, or 5 per state unfiltered)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
   failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
   reason: {
@@ -44,10 +44,7 @@ export const jobs = defineCommand({
   choices: Object.keys(ACTIONS),
   summary: "finds, retries, cancels or deletes jobs, or pauses a queue",
   details: `
-\`list\` and \`show\` print jobs. \`retry\` runs failed (even rejected), cancelled or delayed jobs now.
-\`cancel\` stops jobs, even running ones, and \`delete\` also removes them. After \`pause\`, no job
-starts until \`resume\`, but running ones continue. \`schedules\` lists schedules, and \`unschedule\`
-removes them. To write, it needs the \`write\` role, and first downloads the group's state.
+ACTION is list, show, retry (even a rejected job), cancel, delete, pause, resume, schedules or unschedule.
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 the outcome is unknown.`,
   example: "mosaik jobs list shop/mail --state failed",
   usesNetwork: true,

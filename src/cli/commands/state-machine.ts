@@ -41,7 +41,7 @@ the \`write\` grant. The command runs at most once, even if a proxy repeats the 
 Exit codes: 0 applied, 1 rejected or not allowed, 2 the command is invalid, 3 no
 gateway took it, or it rejected the token, 4 the outcome is unknown, so check with
 \`mosaik query\` before you run it again.`,
-  example: `mosaik execute payments refund '{"id": "o-17"}' --url http://127.0.0.1:8081`,
+  example: `mosaik execute payments refund '"o-17"' --url http://127.0.0.1:8081`,
   usesNetwork: false,
   options: OPTIONS,
   run: async (call) => (await import("../call-state-machine.ts")).callStateMachine("execute", call),

@@ -26,7 +26,7 @@ A timer stays listed as overdue while its command fails or is held back, and
 
 Exit codes: 0 printed, even if no timer is set, 1 there is no such group, it has no
 \`onTimer\`, or all members are too old, 3 no member could answer.`,
-  example: "mosaik timers orders --prefix order-17/",
+  example: "mosaik timers payments --prefix timeout/",
   usesNetwork: true,
   options: OPTIONS,
   async run(call) {
