@@ -11,7 +11,7 @@ import type { LastActs } from "./scene.ts";
  * All members must be well meanwhile. The others must have seen the node's last start and still know of it, since nothing else tells the copy from
  * the store that it was.
  */
-export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "style">>): Promise<void> {
+export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "style" | "nat">>): Promise<void> {
   const { simulation, plan, cast, onRestarted, expect } = acts;
   const random = simulation.random.fork("rollback");
   // A group of two voters can spare no store.
@@ -20,6 +20,8 @@ export async function rollBack(acts: LastActs<Pick<NodePlan, "isDurable" | "styl
   await expect("all disks accept writes", () => !simulation.nodes.some(isFull));
   const node = cast.loser();
   if (node === undefined || !(node.disk instanceof FileDisk)) return;
+  // The crash of a relay disconnects the other voters, so they would be no quorum, and would let the copy catch up.
+  if (plan.nat.relays.includes(node.name)) return cast.release(node);
   // This crash is not silent. A peer that still has a connection to the former process has not seen the next one.
   node.crash();
   const copy = node.disk.copy();
