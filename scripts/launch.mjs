@@ -19,8 +19,8 @@ const COMMANDS = {
   "test:package": (args) => runTypeScript("test/compat/package/main.ts", args),
   "test:sql": testSql,
   "test:tools": (args) => runTypeScript("test/system/tools/main.ts", args),
+  "test:upgrade": (args) => runTypeScript("test/compat/upgrade/main.ts", args),
   torture: (args) => runTypeScript("test/system/torture/main.ts", args),
-  upgrade: (args) => runTypeScript("test/compat/upgrade/main.ts", args),
 };
 
 const [name, ...given] = process.argv.slice(2);

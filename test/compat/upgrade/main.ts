@@ -2,7 +2,7 @@
  * Runs a rolling upgrade from a release to the current source and rolls it back, on real processes under load. `access` instead changes rules and
  * secrets while one member still runs the release. See docs/operating/upgrade.md.
  *
- *     npm run upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]
+ *     npm run test:upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]
  *
  * VERSION is built from the git history and cached. FOLDER is a checkout that has been built. `MOSAIK_BUILT` names an existing build of the current
  * source.
@@ -19,7 +19,7 @@ import { buildOf, MissingRelease, ROOT } from "../builds/releases.ts";
 import { rollThereAndBack } from "./rolling.ts";
 import { rotateUnderLoad } from "./rotation.ts";
 
-const USAGE = "usage: npm run upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]";
+const USAGE = "usage: npm run test:upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]";
 const SCENARIOS = ["disk", "memory", "access"];
 
 async function options() {

@@ -5,7 +5,7 @@ import { defineList, defineMap, defineQueue } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { countsOf, soon } from "./setup.ts";
 
-/** The state machine of 0.2.0, as far as other members can tell. `npm run upgrade -- 0.2.0` uses the real one. */
+/** The state machine of 0.2.0, as far as other members can tell. `npm run test:upgrade -- 0.2.0` uses the real one. */
 const Older = attachRuntime({ ...collectionsMachine() }, { ...runtimeOf(collectionsMachine()), version: 1 });
 
 scenario(
