@@ -1,6 +1,6 @@
 // Runs test files in one process, one after another. Loading the library and warming up V8 then happen once, not once per file.
 import dns from "node:dns";
-import fs, { appendFileSync, mkdirSync } from "node:fs";
+import fs, { appendFileSync, mkdirSync, statSync } from "node:fs";
 import fsPromises from "node:fs/promises";
 import { Socket } from "node:net";
 import os from "node:os";
@@ -28,6 +28,8 @@ export async function runFiles(files, folder, hasSpare) {
     const startMs = now();
     const before = sharedValues();
     names.push(name);
+    // If the last `stat` of an earlier file was of a socket, Node 20 and 22 would not follow the link to node_modules, and load empty packages.
+    statSync(folder);
     // Node counts failed tests but not failed suites, so an error while loading becomes a test.
     await describe(name, () => import(url).catch((error) => test(name, () => Promise.reject(error))));
     if (isShared) await reportChanges(name, before);

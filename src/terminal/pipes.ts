@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { constants, createReadStream, createWriteStream, fstatSync, openSync, type Stats, statSync } from "node:fs";
+import { constants, createReadStream, createWriteStream, fstatSync, openSync, statSync } from "node:fs";
 import { Socket } from "node:net";
 import { addAbortSignal, type Readable, Transform, type Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,6 +8,11 @@ import { wrongUsage } from "./cli-failure.ts";
 
 const CHECK_FOR_READER_MS = 50;
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
+/**
+ * After an ordinary `stat` of a pipe or socket, Node 20 and 22 stop resolving symbolic links, so the next import from a
+ * linked package fails. With this option, Node keeps the result elsewhere.
+ */
+const OF_PIPE = { bigint: true } as const;
 
 /**
  * The descriptor that a path such as `/dev/stdout` or `/dev/fd/63` stands for. It is used directly, because a socket
@@ -25,7 +30,7 @@ export function isStandardInput(path: string): boolean {
 
 /** Whether the shell has redirected a pipe or a file to standard input. */
 export function hasPipedInput(): boolean {
-  const stats = fstatSync(0);
+  const stats = fstatSync(0, OF_PIPE);
   return stats.isFIFO() || stats.isFile();
 }
 
@@ -37,14 +42,15 @@ export function isStandardOutput(path: string): boolean {
 export function isPipe(path: string): boolean {
   if (path === "-" || descriptorOf(path) !== undefined) return true;
   try {
-    return statSync(path).isFIFO();
+    return statSync(path, OF_PIPE).isFIFO();
   } catch {
     return false; // opening it as a file reports the reason
   }
 }
 
 /** Pipes use the event loop, because a thread that is blocked on one would keep the process from exiting. */
-function isPolled(stats: Stats): boolean {
+function isPolled(fd: number): boolean {
+  const stats = fstatSync(fd, OF_PIPE);
   return stats.isFIFO() || stats.isSocket();
 }
 
@@ -79,7 +85,7 @@ export function utf8Text(what: string, bytes: Buffer): string {
 
 function openToRead(path: string): Readable {
   const fd = descriptorOf(path) ?? openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  return isPolled(fstatSync(fd)) ? new Socket({ fd, writable: false }) : createReadStream(path, { fd });
+  return isPolled(fd) ? new Socket({ fd, writable: false }) : createReadStream(path, { fd });
 }
 
 /**
@@ -90,7 +96,7 @@ function openToRead(path: string): Readable {
 export async function openToWrite(path: string, signal: AbortSignal): Promise<Writable> {
   if (isStandardOutput(path)) return process.stdout;
   const fd = descriptorOf(path) ?? (await openNamedPipe(path, signal));
-  const stream = isPolled(fstatSync(fd)) ? new Socket({ fd, readable: false }) : createWriteStream(path, { fd });
+  const stream = isPolled(fd) ? new Socket({ fd, readable: false }) : createWriteStream(path, { fd });
   // Each write reports its own error.
   return stream.on("error", () => {});
 }

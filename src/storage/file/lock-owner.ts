@@ -32,10 +32,11 @@ export async function isOwnerPaused(path: string): Promise<boolean> {
   const pid = Number.parseInt(path.slice(path.lastIndexOf("-") + 1), 16) % PIDS;
   if (pid === 0 || !exists(pid)) return false;
   const [, state, started] = /^\s*(\S)\S*\s+(.+)/.exec(await stateAndStartOf(pid).catch(() => "")) ?? [];
-  const socket = statSync(path, { throwIfNoEntry: false });
+  // Without `bigint`, Node 20 and 22 would not resolve symbolic links in the application's next import.
+  const socket = statSync(path, { bigint: true, throwIfNoEntry: false });
   if (socket === undefined || state === "Z") return false;
   // Pids are reused, especially after a reboot.
-  const isYounger = Date.parse(`${started} UTC`) > socket.mtimeMs + TOLERANCE_MS;
+  const isYounger = Date.parse(`${started} UTC`) > Number(socket.mtimeMs) + TOLERANCE_MS;
   return !isYounger;
 }
 
