@@ -35,7 +35,7 @@ export interface KeyValueChanges {
 }
 
 /** A store's metadata: everything except its log entries and snapshot data. */
-interface Marks {
+interface Metadata {
   readonly storeId: StoreId;
   readonly incarnation?: IncarnationId | undefined;
   readonly hardState: HardState;
@@ -50,7 +50,7 @@ interface Marks {
 interface Change {
   readonly work: (changes: KeyValueChanges) => void;
   /** The metadata after this change. */
-  readonly marks: Marks;
+  readonly metadata: Metadata;
   readonly resolve: () => void;
   readonly reject: (cause: unknown) => void;
 }
@@ -73,29 +73,29 @@ export function databaseStorage(database: KeyValueDatabase): StorageFactory {
     open: async (group) => {
       const env = nodeEnv();
       const openingId = drawOpeningId(env);
-      let marks = newMarks(env, openingId);
+      let metadata = newMetadata(env, openingId);
       await database.transaction((changes) => {
         const storeId = text(database.get(`store/${group}`));
         const stored = storeId && text(database.get(`data/${group}/${storeId}/marks`));
         if (stored) {
-          const { openingIds, openingCount, ...rest } = JSON.parse(stored) as Marks;
-          marks = {
+          const { openingIds, openingCount, ...rest } = JSON.parse(stored) as Metadata;
+          metadata = {
             ...rest,
             openingIds: [...openingIds, openingId].slice(-LIMITS.openingIdsMax),
             openingCount: openingCount + 1,
           };
         }
-        const own = `data/${group}/${marks.storeId}`;
+        const own = `data/${group}/${metadata.storeId}`;
         // Delete abandoned stores and incomplete snapshots.
         changes.remove(`data/${group}/`, own);
         changes.remove(`${own}~`, `data/${group}~`);
-        changes.remove(`${own}/snapshot/`, `${own}/snapshot/${marks.snapshot?.id ?? "~"}`);
-        changes.remove(`${own}/snapshot/${marks.snapshot?.id ?? ""}~`, `${own}/snapshot/~`);
-        changes.put(`store/${group}`, bytes(marks.storeId));
+        changes.remove(`${own}/snapshot/`, `${own}/snapshot/${metadata.snapshot?.id ?? "~"}`);
+        changes.remove(`${own}/snapshot/${metadata.snapshot?.id ?? ""}~`, `${own}/snapshot/~`);
+        changes.put(`store/${group}`, bytes(metadata.storeId));
         changes.put(`user/${group}`, bytes(openingId));
-        changes.put(`${own}/marks`, bytes(JSON.stringify(marks)));
+        changes.put(`${own}/marks`, bytes(JSON.stringify(metadata)));
       });
-      return new DatabaseStore(env, database, group, openingId, marks);
+      return new DatabaseStore(env, database, group, openingId, metadata);
     },
   };
 }
@@ -109,8 +109,8 @@ class DatabaseStore implements Storage {
   readonly #openingId: string;
   readonly #folder: string;
   /** The metadata including changes that are not committed yet. */
-  #marks: Marks;
-  #durable: Marks;
+  #metadata: Metadata;
+  #durable: Metadata;
   #waiting: Change[] = [];
   #isCommitting = false;
   #lastChange: Promise<void> = Promise.resolve();
@@ -121,40 +121,40 @@ class DatabaseStore implements Storage {
   /** The number of open readers per snapshot. */
   readonly #readers = new Map<string, number>();
 
-  constructor(env: Env, database: KeyValueDatabase, group: string, openingId: string, marks: Marks) {
+  constructor(env: Env, database: KeyValueDatabase, group: string, openingId: string, metadata: Metadata) {
     this.#env = env;
     this.#database = database;
     this.#group = group;
     this.#openingId = openingId;
-    this.#folder = `data/${group}/${marks.storeId}`;
-    this.#marks = marks;
-    this.#durable = marks;
+    this.#folder = `data/${group}/${metadata.storeId}`;
+    this.#metadata = metadata;
+    this.#durable = metadata;
   }
 
   get storeId(): StoreId {
-    return this.#marks.storeId;
+    return this.#metadata.storeId;
   }
   get incarnation(): IncarnationId | undefined {
-    return this.#marks.incarnation;
+    return this.#metadata.incarnation;
   }
   get hardState(): HardState {
-    const { term, votedFor } = this.#marks.hardState;
+    const { term, votedFor } = this.#metadata.hardState;
     return { term, votedFor };
   }
   get snapshot(): SnapshotHead | undefined {
-    return headOf(this.#marks);
+    return headOf(this.#metadata);
   }
   get openingIds(): readonly string[] {
-    return this.#marks.openingIds;
+    return this.#metadata.openingIds;
   }
   get openingCount(): number {
-    return this.#marks.openingCount;
+    return this.#metadata.openingCount;
   }
   get last(): LogPosition {
-    return this.#marks.last;
+    return this.#metadata.last;
   }
   get available(): { readonly start: Index; readonly end: Index } {
-    return { start: this.#marks.base.index, end: this.#marks.last.index };
+    return { start: this.#metadata.base.index, end: this.#metadata.last.index };
   }
 
   async get(index: Index): Promise<Entry | undefined> {
@@ -163,7 +163,7 @@ class DatabaseStore implements Storage {
 
   async getRange(from: Index, to: Index): Promise<readonly Entry[]> {
     await this.#settled();
-    const { base, last } = this.#marks;
+    const { base, last } = this.#metadata;
     const entries: Entry[] = [];
     for (let index = Math.max(from, base.index + 1); index <= Math.min(to, last.index); index++) {
       entries.push(this.#read(index));
@@ -173,7 +173,7 @@ class DatabaseStore implements Storage {
 
   async termAt(index: Index): Promise<number | undefined> {
     await this.#settled();
-    const { base, last } = this.#marks;
+    const { base, last } = this.#metadata;
     if (index === 0) return 0;
     if (index === base.index) return base.term;
     return index > base.index && index <= last.index ? this.#read(index).term : undefined;
@@ -185,7 +185,7 @@ class DatabaseStore implements Storage {
       await this.#settled();
       return this.#checkUser();
     }
-    const before = this.#marks;
+    const before = this.#metadata;
     if (incarnation && before.incarnation && incarnation !== before.incarnation)
       throw new Error("the store belongs to another incarnation");
     const { base } = before;
@@ -197,13 +197,13 @@ class DatabaseStore implements Storage {
       last = { index, term };
     }
     for (const { index, term } of entries) this.#terms.set(index, term);
-    const marks = {
+    const metadata = {
       ...before,
       last,
       hardState: hardState ?? before.hardState,
       incarnation: incarnation ?? before.incarnation,
     };
-    return this.#change(marks, (changes) => {
+    return this.#change(metadata, (changes) => {
       if (isCut) changes.remove(this.#entryKey(kept + 1), this.#entryKey(before.last.index + 1));
       for (const entry of entries) changes.put(this.#entryKey(entry.index), encodeEntry(entry));
     });
@@ -221,7 +221,7 @@ class DatabaseStore implements Storage {
   }
 
   async prunePrefix(upTo: Index): Promise<void> {
-    const before = this.#marks;
+    const before = this.#metadata;
     const index = Math.min(upTo, before.last.index);
     if (index <= before.base.index) return;
     const base = { index, term: this.#termBefore(index) };
@@ -251,14 +251,14 @@ class DatabaseStore implements Storage {
         pieces.push([`${folder}/${number(size + at)}`, rest.subarray(at, at + PIECE_BYTES)]);
       }
       if (pieces.length === 0) return;
-      await this.#change(this.#marks, (changes) => {
+      await this.#change(this.#metadata, (changes) => {
         for (const [key, piece] of pieces) changes.put(key, piece);
       });
       const stored = pieces.reduce((sum, [, piece]) => sum + piece.length, 0);
       size += stored;
       rest = rest.subarray(stored);
     };
-    const finish = async (change: (snapshot: NonNullable<Marks["snapshot"]>) => Promise<void>): Promise<void> => {
+    const finish = async (change: (snapshot: NonNullable<Metadata["snapshot"]>) => Promise<void>): Promise<void> => {
       await store(true);
       await change({ id, index, term, configuration: Buffer.from(configuration).toString("hex"), bytes: size });
       isOver = true;
@@ -274,15 +274,15 @@ class DatabaseStore implements Storage {
       discard: async () => {
         if (isOver) return;
         isOver = true;
-        await this.#change(this.#marks, (changes) => changes.remove(folder, `${folder}~`));
+        await this.#change(this.#metadata, (changes) => changes.remove(folder, `${folder}~`));
       },
     };
   }
 
   async openSnapshot(): Promise<SnapshotReader | undefined> {
     await this.#settled();
-    const { snapshot } = this.#marks;
-    const head = headOf(this.#marks);
+    const { snapshot } = this.#metadata;
+    const head = headOf(this.#metadata);
     if (snapshot === undefined || head === undefined) return undefined;
     const { id } = snapshot;
     this.#readers.set(id, (this.#readers.get(id) ?? 0) + 1);
@@ -305,14 +305,14 @@ class DatabaseStore implements Storage {
         isClosed = true;
         const readers = (this.#readers.get(id) ?? 1) - 1;
         this.#readers.set(id, readers);
-        if (readers === 0 && this.#marks.snapshot?.id !== id && this.#end === undefined)
-          await this.#change(this.#marks, (changes) => this.#removeSnapshot(changes, id));
+        if (readers === 0 && this.#metadata.snapshot?.id !== id && this.#end === undefined)
+          await this.#change(this.#metadata, (changes) => this.#removeSnapshot(changes, id));
       },
     };
   }
 
   async setAside(_reason: string): Promise<void> {
-    await this.#change(this.#marks, (changes) => changes.remove(`store/${this.#group}`, `store/${this.#group}~`));
+    await this.#change(this.#metadata, (changes) => changes.remove(`store/${this.#group}`, `store/${this.#group}~`));
     await this.close();
   }
 
@@ -324,13 +324,13 @@ class DatabaseStore implements Storage {
       this.#database,
       this.#group,
       openingId,
-      newMarks(this.#env, openingId),
+      newMetadata(this.#env, openingId),
     );
     return {
       storage,
       replace: async () => {
         await storage.write({ hardState: storage.hardState });
-        await this.#change(this.#marks, (changes) => changes.put(`store/${this.#group}`, bytes(storage.storeId)));
+        await this.#change(this.#metadata, (changes) => changes.put(`store/${this.#group}`, bytes(storage.storeId)));
         await storage.close();
         await this.close();
       },
@@ -345,16 +345,16 @@ class DatabaseStore implements Storage {
     await new Promise<void>((resolve) => this.#env.after(0, resolve));
   }
 
-  async #save(snapshot: NonNullable<Marks["snapshot"]>): Promise<void> {
-    const before = this.#marks;
+  async #save(snapshot: NonNullable<Metadata["snapshot"]>): Promise<void> {
+    const before = this.#metadata;
     if (snapshot.index <= (before.snapshot?.index ?? 0)) {
       return this.#change(before, (changes) => this.#removeSnapshot(changes, snapshot.id));
     }
     return this.#change({ ...before, snapshot }, (changes) => this.#removeSnapshot(changes, before.snapshot?.id));
   }
 
-  async #install(snapshot: NonNullable<Marks["snapshot"]>, whose?: StoreOwner): Promise<void> {
-    const before = this.#marks;
+  async #install(snapshot: NonNullable<Metadata["snapshot"]>, whose?: StoreOwner): Promise<void> {
+    const before = this.#metadata;
     const { index, term } = snapshot;
     const place = { index, term };
     const { hardState = before.hardState, incarnation = before.incarnation } = whose ?? {};
@@ -370,11 +370,11 @@ class DatabaseStore implements Storage {
   }
 
   /** The change is visible immediately. The promise resolves once it and all earlier changes are durable. */
-  #change(marks: Marks, work: (changes: KeyValueChanges) => void): Promise<void> {
+  #change(metadata: Metadata, work: (changes: KeyValueChanges) => void): Promise<void> {
     this.#checkOpen();
     const change = new Promise<void>((resolve, reject) => {
-      this.#marks = marks;
-      this.#waiting.push({ marks, work, resolve, reject });
+      this.#metadata = metadata;
+      this.#waiting.push({ metadata, work, resolve, reject });
     });
     this.#lastChange = change;
     if (!this.#isCommitting) void this.#commit();
@@ -386,19 +386,19 @@ class DatabaseStore implements Storage {
     this.#isCommitting = true;
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0);
-      const marks = (batch.at(-1) as Change).marks;
+      const metadata = (batch.at(-1) as Change).metadata;
       try {
         await this.#database.transaction((changes) => {
           this.#checkUser();
           for (const { work } of batch) work(changes);
-          changes.put(`${this.#folder}/marks`, bytes(JSON.stringify(marks)));
+          changes.put(`${this.#folder}/marks`, bytes(JSON.stringify(metadata)));
         });
-        this.#durable = marks;
+        this.#durable = metadata;
         if (this.#waiting.length === 0) this.#terms.clear();
         for (const { resolve } of batch) resolve();
       } catch (cause) {
         // Queued changes build on the failed ones, so reject them too.
-        this.#marks = this.#durable;
+        this.#metadata = this.#durable;
         this.#terms.clear();
         for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(cause);
       }
@@ -424,7 +424,7 @@ class DatabaseStore implements Storage {
   }
 
   #termBefore(index: Index): number {
-    const { base, last } = this.#marks;
+    const { base, last } = this.#metadata;
     if (index === base.index) return base.term;
     return index === last.index ? last.term : (this.#terms.get(index) ?? this.#read(index).term);
   }
@@ -444,13 +444,13 @@ class DatabaseStore implements Storage {
   }
 }
 
-function newMarks(env: Env, openingId: string): Marks {
+function newMetadata(env: Env, openingId: string): Metadata {
   const storeId = drawStoreId(env);
   const hardState: HardState = { term: 0, votedFor: undefined };
   return { storeId, hardState, base: NOWHERE, last: NOWHERE, openingIds: [openingId], openingCount: 1 };
 }
 
-function headOf({ snapshot }: Marks): SnapshotHead | undefined {
+function headOf({ snapshot }: Metadata): SnapshotHead | undefined {
   if (snapshot === undefined) return undefined;
   const { index, term, configuration, bytes } = snapshot;
   return { index, term, configuration: Uint8Array.from(Buffer.from(configuration, "hex")), bytes };

@@ -44,7 +44,7 @@ export async function readEntries(
   view: StoreView,
   { from, to, check }: EntryRange,
 ): Promise<readonly Entry[]> {
-  const { boundary, last } = view.marks;
+  const { boundary, last } = view.metadata;
   const pieces: (Span | Entry)[] = [];
   for (let index = Math.max(from, boundary.index + 1); index <= Math.min(to, last.index); index++) {
     const found = view.find(index);

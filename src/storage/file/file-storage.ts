@@ -100,28 +100,28 @@ export class FileStorage implements Storage {
   }
 
   get storeId(): StoreId {
-    return this.#view.marks.storeId;
+    return this.#view.metadata.storeId;
   }
   get incarnation(): IncarnationId | undefined {
-    return this.#view.marks.incarnation;
+    return this.#view.metadata.incarnation;
   }
   get hardState(): HardState {
-    return this.#view.marks.hardState;
+    return this.#view.metadata.hardState;
   }
   get snapshot(): SnapshotHead | undefined {
     return this.#view.snapshot;
   }
   get openingIds(): readonly string[] {
-    return this.#view.marks.openingIds;
+    return this.#view.metadata.openingIds;
   }
   get openingCount(): number {
-    return this.#view.marks.openingCount;
+    return this.#view.metadata.openingCount;
   }
   get last(): LogPosition {
-    return this.#view.marks.last;
+    return this.#view.metadata.last;
   }
   get available(): { readonly start: Index; readonly end: Index } {
-    return { start: this.#view.marks.boundary.index, end: this.last.index };
+    return { start: this.#view.metadata.boundary.index, end: this.last.index };
   }
   get spareBytes(): number | undefined {
     return this.#writes.spareBytes;
@@ -211,13 +211,13 @@ export class FileStorage implements Storage {
     return this.#trackRead(async () => {
       for (;;) {
         this.#assertUsable();
-        const ref = this.#view.marks.snapshot;
+        const ref = this.#view.metadata.snapshot;
         if (ref === undefined) return undefined;
         try {
           return await SnapshotFile.open(await this.#openSnapshotFile(ref), ref, (cause) => this.#onCorruption(cause));
         } catch (cause) {
           // A newer snapshot may have replaced this one meanwhile.
-          if (this.#view.marks.snapshot === ref) throw cause;
+          if (this.#view.metadata.snapshot === ref) throw cause;
         }
       }
     });

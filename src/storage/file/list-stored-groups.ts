@@ -26,7 +26,7 @@ export async function hasBegun(files: FileSystem, directory: string, group: Uniq
     const folder = `${directory}/${kind}/${group}`;
     if ((await listOf(files, folder)).length === 0) continue;
     try {
-      if ((await recover(files, folder))?.marks.incarnation !== undefined) return true;
+      if ((await recover(files, folder))?.metadata.incarnation !== undefined) return true;
     } catch (cause) {
       if (!(cause instanceof CorruptStoreError)) throw cause;
       return true;

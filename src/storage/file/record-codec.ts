@@ -29,7 +29,7 @@ export interface StoreMetadata {
 
 export type LogRecord =
   /** The first record of each segment. It repeats the state, so that earlier segments can be deleted. */
-  | { readonly type: "checkpoint"; readonly marks: StoreMetadata }
+  | { readonly type: "checkpoint"; readonly metadata: StoreMetadata }
   | { readonly type: "hard-state"; readonly hardState: HardState }
   | { readonly type: "incarnation"; readonly incarnation: IncarnationId }
   /** @param last - the last entry that is kept */
@@ -90,7 +90,7 @@ export function writeRecord(out: RecordWriter, record: LogRecord, onEntry: (entr
   out.uint8(TAGS[record.type]);
   switch (record.type) {
     case "checkpoint":
-      return writeMarks(out, record.marks);
+      return writeMetadata(out, record.metadata);
     case "hard-state":
       return writeHardState(out, record.hardState);
     case "incarnation":
@@ -116,7 +116,7 @@ export function readRecord(input: RecordReader): ReadRecord {
   const tag = input.uint8();
   switch (tag) {
     case TAGS.checkpoint:
-      return { type: "checkpoint", marks: readMarks(input) };
+      return { type: "checkpoint", metadata: readMetadata(input) };
     case TAGS["hard-state"]:
       return { type: "hard-state", hardState: readHardState(input) };
     case TAGS.incarnation:
@@ -138,19 +138,19 @@ export function readRecord(input: RecordReader): ReadRecord {
   }
 }
 
-function writeMarks(out: RecordWriter, marks: StoreMetadata): void {
-  out.id(marks.storeId);
-  out.optional(marks.incarnation, (id) => out.id(id));
-  writeHardState(out, marks.hardState);
-  out.place(marks.boundary);
-  out.place(marks.last);
-  out.optional(marks.snapshot, (snapshot) => writeSnapshotRef(out, snapshot));
-  out.integer(marks.openingCount);
-  out.uint16(marks.openingIds.length);
-  for (const id of marks.openingIds) out.bytes(Buffer.from(id, "hex"));
+function writeMetadata(out: RecordWriter, metadata: StoreMetadata): void {
+  out.id(metadata.storeId);
+  out.optional(metadata.incarnation, (id) => out.id(id));
+  writeHardState(out, metadata.hardState);
+  out.place(metadata.boundary);
+  out.place(metadata.last);
+  out.optional(metadata.snapshot, (snapshot) => writeSnapshotRef(out, snapshot));
+  out.integer(metadata.openingCount);
+  out.uint16(metadata.openingIds.length);
+  for (const id of metadata.openingIds) out.bytes(Buffer.from(id, "hex"));
 }
 
-function readMarks(input: RecordReader): StoreMetadata {
+function readMetadata(input: RecordReader): StoreMetadata {
   return {
     storeId: input.id() as StoreId,
     incarnation: input.optional(() => input.id() as IncarnationId),
@@ -242,31 +242,31 @@ export function readEntry(bytes: Buffer, at: number, wanted: LogPosition & { rea
 
 /** Returns the state after a record that has no entries. */
 export function afterRecord(
-  marks: StoreMetadata,
+  metadata: StoreMetadata,
   record: Exclude<LogRecord, { readonly type: "entries" }>,
 ): StoreMetadata {
   switch (record.type) {
     case "checkpoint":
-      return record.marks;
+      return record.metadata;
     case "hard-state":
-      return { ...marks, hardState: record.hardState };
+      return { ...metadata, hardState: record.hardState };
     case "incarnation":
-      return { ...marks, incarnation: record.incarnation };
+      return { ...metadata, incarnation: record.incarnation };
     case "truncate":
-      return { ...marks, last: record.last };
+      return { ...metadata, last: record.last };
     case "prune":
-      return { ...marks, boundary: record.boundary };
+      return { ...metadata, boundary: record.boundary };
     case "snapshot":
-      return { ...marks, snapshot: record.snapshot };
+      return { ...metadata, snapshot: record.snapshot };
     case "reset": {
       const { index, term } = record.snapshot;
-      return { ...marks, snapshot: record.snapshot, boundary: { index, term }, last: { index, term } };
+      return { ...metadata, snapshot: record.snapshot, boundary: { index, term }, last: { index, term } };
     }
     case "opening":
       return {
-        ...marks,
-        openingIds: [...marks.openingIds, record.id].slice(-LIMITS.openingIdsMax),
-        openingCount: marks.openingCount + 1,
+        ...metadata,
+        openingIds: [...metadata.openingIds, record.id].slice(-LIMITS.openingIdsMax),
+        openingCount: metadata.openingCount + 1,
       };
     default:
       return record satisfies never;

@@ -27,7 +27,7 @@ const REASON_BYTES_MAX = 4 * 1024;
 
 /** The content of an intact store. */
 export interface Recovered {
-  readonly marks: StoreMetadata;
+  readonly metadata: StoreMetadata;
   readonly index: EntryIndex;
   readonly snapshot: SnapshotHead | undefined;
   readonly tail: FoundTail;
@@ -77,14 +77,17 @@ export async function recover(files: FileSystem, folder: string, upTo?: LogEnd):
       if (end.end === 0) throw new CorruptionError("a segment has no record");
       tail = found;
     }
-    const { marks, index } = replay.finish();
-    const snapshot = await checkSnapshot(files, folder, marks);
+    const { metadata, index } = replay.finish();
+    const snapshot = await checkSnapshot(files, folder, metadata);
     if (tail === undefined) throw new CorruptionError("the log is missing");
-    const own = new Set([...sequences.map(segmentName), ...(marks.snapshot ? [snapshotName(marks.snapshot.id)] : [])]);
+    const own = new Set([
+      ...sequences.map(segmentName),
+      ...(metadata.snapshot ? [snapshotName(metadata.snapshot.id)] : []),
+    ]);
     const strays = names.filter((name) => !own.has(name) && isStoredName(name));
-    return { marks, index, snapshot, tail, sequences, strays };
+    return { metadata, index, snapshot, tail, sequences, strays };
   } catch (cause) {
-    if (cause instanceof CorruptionError) throw new CorruptStoreError(cause.message, replay.marks?.storeId);
+    if (cause instanceof CorruptionError) throw new CorruptStoreError(cause.message, replay.metadata?.storeId);
     throw cause;
   }
 }
@@ -100,7 +103,7 @@ export async function ownerOf(files: FileSystem, path: string): Promise<StoreId 
     const replay = new Replay();
     replay.beginSegment(sequence);
     walkFrames(opening, salt, (frame) => replay.frame(opening, frame));
-    return replay.marks?.storeId;
+    return replay.metadata?.storeId;
   } catch (cause) {
     if (cause instanceof CorruptionError) return undefined;
     throw cause;
@@ -161,7 +164,7 @@ async function checkSnapshot(
  * @internal
  */
 export class Replay {
-  marks: StoreMetadata | undefined;
+  metadata: StoreMetadata | undefined;
   #index = new EntryIndex(0);
   #sequence = 0;
   /** True if the next record is the first of its segment. */
@@ -182,15 +185,15 @@ export class Replay {
   }
 
   /** @throws CorruptionError if entries are missing that were not pruned */
-  finish(): { marks: StoreMetadata; index: EntryIndex } {
-    const { marks } = this;
-    if (marks === undefined) throw new CorruptionError("the log has no record");
+  finish(): { metadata: StoreMetadata; index: EntryIndex } {
+    const { metadata } = this;
+    if (metadata === undefined) throw new CorruptionError("the log has no record");
     const index = this.#index;
-    if (index.base > marks.boundary.index) throw new CorruptionError("segments are missing");
-    index.prune(Math.min(marks.boundary.index, index.end));
-    if (index.end !== marks.last.index)
+    if (index.base > metadata.boundary.index) throw new CorruptionError("segments are missing");
+    index.prune(Math.min(metadata.boundary.index, index.end));
+    if (index.end !== metadata.last.index)
       throw new CorruptionError("the last entry does not match the log's recorded last position");
-    return { marks, index };
+    return { metadata, index };
   }
 
   #replayRecord(record: ReadRecord): void {
@@ -198,46 +201,46 @@ export class Replay {
     this.#isFirst = false;
     if (isFirst !== (record.type === "checkpoint"))
       throw new CorruptionError("a segment does not have exactly one checkpoint, at its start");
-    if (record.type === "checkpoint") return this.#replayCheckpoint(record.marks);
-    const { marks } = this;
-    if (marks === undefined) throw new CorruptionError("a record comes before the first checkpoint");
+    if (record.type === "checkpoint") return this.#replayCheckpoint(record.metadata);
+    const { metadata } = this;
+    if (metadata === undefined) throw new CorruptionError("a record comes before the first checkpoint");
     if (record.type === "entries") {
-      this.marks = this.#replayEntries(marks, record.heads);
+      this.metadata = this.#replayEntries(metadata, record.heads);
       return;
     }
-    if (record.type === "truncate") this.#replayTruncate(marks, record.last.index);
-    if (record.type === "prune") this.#replayPrune(marks, record.boundary.index);
+    if (record.type === "truncate") this.#replayTruncate(metadata, record.last.index);
+    if (record.type === "prune") this.#replayPrune(metadata, record.boundary.index);
     if (record.type === "reset") this.#index = new EntryIndex(record.snapshot.index);
-    this.marks = afterRecord(marks, record);
+    this.metadata = afterRecord(metadata, record);
   }
 
   /**
    * A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were
    * deleted.
    */
-  #replayCheckpoint(marks: StoreMetadata): void {
-    if (this.marks === undefined) {
-      this.marks = marks;
-      this.#index = new EntryIndex(marks.last.index);
-    } else if (JSON.stringify(this.marks) !== JSON.stringify(marks)) {
+  #replayCheckpoint(metadata: StoreMetadata): void {
+    if (this.metadata === undefined) {
+      this.metadata = metadata;
+      this.#index = new EntryIndex(metadata.last.index);
+    } else if (JSON.stringify(this.metadata) !== JSON.stringify(metadata)) {
       throw new CorruptionError("a segment's checkpoint does not match the segment before it");
     }
   }
 
-  #replayTruncate(marks: StoreMetadata, last: Index): void {
-    if (last < marks.boundary.index || last >= marks.last.index)
+  #replayTruncate(metadata: StoreMetadata, last: Index): void {
+    if (last < metadata.boundary.index || last >= metadata.last.index)
       throw new CorruptionError("a truncate record points outside the log");
     this.#index.truncate(last + 1);
   }
 
-  #replayPrune(marks: StoreMetadata, upTo: Index): void {
-    if (upTo < marks.boundary.index || upTo > marks.last.index)
+  #replayPrune(metadata: StoreMetadata, upTo: Index): void {
+    if (upTo < metadata.boundary.index || upTo > metadata.last.index)
       throw new CorruptionError("a prune record points outside the log");
     this.#index.prune(Math.min(upTo, this.#index.end));
   }
 
-  #replayEntries(marks: StoreMetadata, heads: readonly EntryHead[]): StoreMetadata {
-    let { last } = marks;
+  #replayEntries(metadata: StoreMetadata, heads: readonly EntryHead[]): StoreMetadata {
+    let { last } = metadata;
     for (const { index, term, position, dataBytes } of heads) {
       if (index !== last.index + 1 || index !== this.#index.end + 1)
         throw new CorruptionError("entries are not consecutive");
@@ -245,6 +248,6 @@ export class Replay {
       this.#index.place(index, this.#sequence, position);
       last = { index, term };
     }
-    return { ...marks, last };
+    return { ...metadata, last };
   }
 }

@@ -52,7 +52,7 @@ export async function createParts(place: StoreFolder): Promise<StoreParts> {
   const { env, files, folder, sizes } = place;
   for (const name of await files.list(folder)) if (name !== NEXT_SEGMENT) await files.remove(`${folder}/${name}`);
   const nowhere = { index: 0, term: 0 };
-  const marks: StoreMetadata = {
+  const metadata: StoreMetadata = {
     storeId: drawStoreId(env),
     incarnation: undefined,
     hardState: { term: 0, votedFor: undefined },
@@ -64,9 +64,9 @@ export async function createParts(place: StoreFolder): Promise<StoreParts> {
   };
   const remover = new FileRemover(files);
   const log = segmentLogOf(place, remover);
-  await closeUnless(log, () => beginSegment(log, marks, sizes.bytesMin));
+  await closeUnless(log, () => beginSegment(log, metadata, sizes.bytesMin));
   const segmentSpace = new SegmentWritePlanner(sizes, sizes.bytesMin, log.position);
-  return partsOf(place, { remover, log, segmentSpace, view: new StoreView(marks), snapshot: undefined });
+  return partsOf(place, { remover, log, segmentSpace, view: new StoreView(metadata), snapshot: undefined });
 }
 
 /**
@@ -84,11 +84,11 @@ export async function resumeParts(
   }: { readonly isWanted?: (name: string) => boolean; readonly remover?: FileRemover } = {},
 ): Promise<StoreParts> {
   const { env, files, folder, sizes } = place;
-  const { sequences, tail, index, marks, snapshot } = recovered;
+  const { sequences, tail, index, metadata, snapshot } = recovered;
   // After a crash, the existing file names may not be durable yet.
   await files.syncDirectory(folder);
   const log = segmentLogOf(place, remover);
-  const view = new StoreView(marks, index, snapshot);
+  const view = new StoreView(metadata, index, snapshot);
   const opening = { records: [{ type: "opening", id: drawOpeningId(env) } as const] };
   let bytes = tail.bytes.length;
   const file = await closeUnless(log, async () => {
@@ -98,10 +98,10 @@ export async function resumeParts(
     if (tail.bytes.length - tail.end < sizes.reserveBytes / 16) {
       // The segment barely has space for a vote, so start the next one now.
       bytes = new SegmentWritePlanner(sizes, bytes, tail.end).nextBytes(0);
-      await beginSegment(log, marks, bytes);
+      await beginSegment(log, metadata, bytes);
     }
     await log.append(opening.records, () => {});
-    return marks.snapshot && openSnapshotFile(files, folder, marks.snapshot);
+    return metadata.snapshot && openSnapshotFile(files, folder, metadata.snapshot);
   });
   view.apply(opening, log.sequence);
   return partsOf(place, {
@@ -136,7 +136,7 @@ export async function reopenParts(
   const deleted = await deletedFilesOf(before);
   if (deleted.length > 0) {
     await options.makeFolder();
-    await checkNoOther(place, durable.marks.storeId);
+    await checkNoOther(place, durable.metadata.storeId);
     for (const file of deleted) {
       await (await rewrite(files, file)).close();
       before.rewritten.add(file);
@@ -181,18 +181,18 @@ async function deletedFilesOf(before: StoreParts): Promise<readonly OpenFile[]> 
   }
 }
 
-async function readBack({ files, folder }: StoreFolder, { marks, end }: DurableState): Promise<Recovered> {
+async function readBack({ files, folder }: StoreFolder, { metadata, end }: DurableState): Promise<Recovered> {
   let recovered: Recovered | undefined;
   try {
     recovered = await recover(files, folder, end);
   } catch (cause) {
     if (!(cause instanceof CorruptStoreError)) throw cause;
-    throw cause.storeId === marks.storeId ? new CorruptionError(cause.message) : missingStore(folder);
+    throw cause.storeId === metadata.storeId ? new CorruptionError(cause.message) : missingStore(folder);
   }
   // The folder has an older copy of the store, or another store. Ours may come back.
-  const isOurs = recovered?.marks.openingIds.includes(marks.openingIds.at(-1) ?? "") === true;
+  const isOurs = recovered?.metadata.openingIds.includes(metadata.openingIds.at(-1) ?? "") === true;
   if (recovered === undefined || !isOurs) throw missingStore(folder);
-  if (isDeepStrictEqual(recovered.marks, marks)) return recovered;
+  if (isDeepStrictEqual(recovered.metadata, metadata)) return recovered;
   throw new CorruptionError("acknowledged data is missing from the disk after a failed write");
 }
 
@@ -235,10 +235,10 @@ function openFilesOf({ log, kept, rewritten }: StoreParts): readonly OpenFile[] 
  *
  * @throws `ENOSPC` and other refusals
  */
-async function beginSegment(log: SegmentLog, marks: StoreMetadata, bytes: number): Promise<void> {
+async function beginSegment(log: SegmentLog, metadata: StoreMetadata, bytes: number): Promise<void> {
   const refused = await log.prepareNext(bytes);
   if (refused !== undefined) throw refused;
-  await log.rotate(marks);
+  await log.rotate(metadata);
 }
 
 async function closeUnless<T>(log: SegmentLog, work: () => Promise<T>): Promise<T> {

@@ -22,19 +22,19 @@ export interface PlannedChange {
  * yet. The `plan` methods check a change without applying it, and throw if it is invalid.
  */
 export class StoreView {
-  #marks: StoreMetadata;
+  #metadata: StoreMetadata;
   #index: EntryIndex;
   #snapshot: SnapshotHead | undefined;
   readonly #pending = new Map<Index, Entry>();
 
-  constructor(marks: StoreMetadata, index: EntryIndex = new EntryIndex(0), snapshot?: SnapshotHead) {
-    this.#marks = marks;
+  constructor(metadata: StoreMetadata, index: EntryIndex = new EntryIndex(0), snapshot?: SnapshotHead) {
+    this.#metadata = metadata;
     this.#index = index;
     this.#snapshot = snapshot;
   }
 
-  get marks(): StoreMetadata {
-    return this.#marks;
+  get metadata(): StoreMetadata {
+    return this.#metadata;
   }
   get snapshot(): SnapshotHead | undefined {
     return this.#snapshot;
@@ -47,7 +47,7 @@ export class StoreView {
 
   termAt(index: Index): Term | undefined {
     if (index === 0) return 0;
-    const { boundary } = this.#marks;
+    const { boundary } = this.#metadata;
     return index === boundary.index ? boundary.term : this.#index.termAt(index);
   }
 
@@ -62,16 +62,16 @@ export class StoreView {
   planWrite(change: StorageWrite): PlannedChange {
     const { incarnation, hardState, truncateFrom, entries } = change;
     const records: LogRecord[] = [];
-    if (incarnation !== undefined && incarnation !== this.#marks.incarnation) {
-      assert(this.#marks.incarnation === undefined, "a store cannot be bound to a second incarnation");
+    if (incarnation !== undefined && incarnation !== this.#metadata.incarnation) {
+      assert(this.#metadata.incarnation === undefined, "a store cannot be bound to a second incarnation");
       records.push({ type: "incarnation", incarnation });
     }
-    if (hardState !== undefined && !isSame(hardState, this.#marks.hardState)) {
+    if (hardState !== undefined && !isSame(hardState, this.#metadata.hardState)) {
       records.push({ type: "hard-state", hardState });
     }
-    let { last } = this.#marks;
+    let { last } = this.#metadata;
     if (truncateFrom !== undefined && truncateFrom <= last.index) {
-      const kept = this.#positionOf(Math.max(truncateFrom - 1, this.#marks.boundary.index));
+      const kept = this.#positionOf(Math.max(truncateFrom - 1, this.#metadata.boundary.index));
       if (kept.index < last.index) records.push({ type: "truncate", last: kept });
       last = kept;
     }
@@ -85,21 +85,21 @@ export class StoreView {
   }
 
   planPrune(upTo: Index): PlannedChange {
-    const index = Math.min(upTo, this.#marks.last.index);
-    if (index <= this.#marks.boundary.index) return { records: [] };
+    const index = Math.min(upTo, this.#metadata.last.index);
+    if (index <= this.#metadata.boundary.index) return { records: [] };
     return { records: [{ type: "prune", boundary: this.#positionOf(index) }] };
   }
 
   planSave(snapshot: SnapshotRef, head: SnapshotHead): PlannedChange {
-    const old = this.#marks.snapshot;
+    const old = this.#metadata.snapshot;
     if (snapshot.index <= (old?.index ?? 0)) return { records: [], obsolete: snapshot };
-    assert(snapshot.index <= this.#marks.last.index, "a snapshot must not be ahead of the log");
+    assert(snapshot.index <= this.#metadata.last.index, "a snapshot must not be ahead of the log");
     return { records: [{ type: "snapshot", snapshot }], obsolete: old, snapshot: head };
   }
 
   planReset(snapshot: SnapshotRef, head: SnapshotHead, whose: StorageWrite = {}): PlannedChange {
     const { records } = this.planWrite(whose);
-    return { records: [...records, { type: "reset", snapshot }], obsolete: this.#marks.snapshot, snapshot: head };
+    return { records: [...records, { type: "reset", snapshot }], obsolete: this.#metadata.snapshot, snapshot: head };
   }
 
   /** @returns the first segment that is still needed, or undefined if that did not change */
@@ -110,8 +110,8 @@ export class StoreView {
         this.#appendEntries(record.entries);
         continue;
       }
-      const before = this.#marks;
-      this.#marks = afterRecord(before, record);
+      const before = this.#metadata;
+      this.#metadata = afterRecord(before, record);
       if (record.type === "truncate") this.#dropPendingEntries(record.last.index + 1, before.last.index);
       if (record.type === "prune") this.#dropPendingEntries(before.boundary.index + 1, record.boundary.index);
       if (record.type === "truncate") this.#index.truncate(record.last.index + 1);
@@ -135,8 +135,8 @@ export class StoreView {
       this.#index.append(entry.index, entry.term, entry.data.length);
       this.#pending.set(entry.index, entry);
     }
-    const { index, term } = entries.at(-1) ?? this.#marks.last;
-    this.#marks = { ...this.#marks, last: { index, term } };
+    const { index, term } = entries.at(-1) ?? this.#metadata.last;
+    this.#metadata = { ...this.#metadata, last: { index, term } };
   }
 
   #resetLog(index: Index): void {

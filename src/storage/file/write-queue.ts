@@ -24,13 +24,13 @@ interface Change extends Pick<PlannedChange, "records" | "obsolete"> {
   /** The largest size that it can have. */
   readonly cost: number;
   readonly rotateBefore: boolean;
-  readonly marksBefore: StoreMetadata;
+  readonly metadataBefore: StoreMetadata;
   readonly neededFrom: number | undefined;
 }
 
 /** The acknowledged state of a store. */
 export interface DurableState {
-  readonly marks: StoreMetadata;
+  readonly metadata: StoreMetadata;
   readonly end: LogEnd;
 }
 
@@ -109,14 +109,14 @@ export class WriteQueue {
   /** The acknowledged state; after a failure, that at the time of the failure. */
   get durable(): DurableState {
     const firstUndone = this.#batch[0] ?? this.#queue[0];
-    return this.#durable ?? { marks: firstUndone?.marksBefore ?? this.#view.marks, end: this.#log.end };
+    return this.#durable ?? { metadata: firstUndone?.metadataBefore ?? this.#view.metadata, end: this.#log.end };
   }
 
   /**
    * True while disk space is about to be freed: the log is not pruned up to the snapshot yet, or a deletion is pending.
    */
   get isFreeingSpace(): boolean {
-    const { boundary, snapshot } = this.#view.marks;
+    const { boundary, snapshot } = this.#view.metadata;
     if (this.#options.remover.isBusy || boundary.index < (snapshot?.index ?? 0)) return true;
     const deletes = ({ neededFrom, obsolete }: Change): boolean => neededFrom !== undefined || obsolete !== undefined;
     return this.#batch.some(deletes) || this.#queue.some(deletes);
@@ -180,10 +180,18 @@ export class WriteQueue {
         request.reject(refusal(this.#fullCause, this.#options.folder));
         continue;
       }
-      const marksBefore = this.#view.marks;
+      const metadataBefore = this.#view.metadata;
       const neededFrom = this.#view.apply(planned, this.#log.sequence);
       const { records, obsolete } = planned;
-      this.#queue.push({ records, obsolete, request, cost, marksBefore, neededFrom, rotateBefore: verdict === "next" });
+      this.#queue.push({
+        records,
+        obsolete,
+        request,
+        cost,
+        metadataBefore,
+        neededFrom,
+        rotateBefore: verdict === "next",
+      });
     }
     if (this.#segmentSpace.wantsNext) this.#prepareNextSegment(0);
     this.#scheduleWriteLoop();
@@ -261,10 +269,10 @@ export class WriteQueue {
     while (this.#queue.length > 0 && this.#failure === undefined) {
       const [first] = this.#queue;
       if (first?.rotateBefore) {
-        await this.#log.rotate(first.marksBefore);
+        await this.#log.rotate(first.metadataBefore);
         this.#segmentSpace.onRotated(this.#log.position);
         // Compaction could not delete the previous segment while that was the tail.
-        const { boundary, last } = first.marksBefore;
+        const { boundary, last } = first.metadataBefore;
         if (boundary.index === last.index) this.#trackDeletion(this.#log.dropBefore(this.#log.sequence));
         this.#admitWaitingWrites();
       }

@@ -88,8 +88,8 @@ function replay(segment: Buffer): unknown {
   replayed.beginSegment(sequence);
   const end = walkFrames(segment, salt, (frame) => replayed.frame(segment, frame));
   replayed.endSegment();
-  const { marks, index } = replayed.finish();
-  return { end, marks, entries: index.end - index.base };
+  const { metadata, index } = replayed.finish();
+  return { end, metadata, entries: index.end - index.base };
 }
 
 function segmentOf(content: Uint8Array, zeros: number): Buffer {
@@ -114,9 +114,9 @@ function records(chance: FuzzRandom): LogRecord[] {
   const hardState = { term: chance.number(), votedFor: chance.isOneIn(2) ? ("ada/store" as MemberId) : undefined };
   const incarnation = chance.isOneIn(2) ? (id(chance) as IncarnationId) : undefined;
   const openingIds = chance.list(5, () => openingId(chance));
-  const marks = { storeId: id(chance) as StoreId, incarnation, hardState, boundary, last, snapshot: undefined };
+  const metadata = { storeId: id(chance) as StoreId, incarnation, hardState, boundary, last, snapshot: undefined };
   const list: LogRecord[] = [
-    { type: "checkpoint", marks: { ...marks, openingIds, openingCount: openingIds.length } },
+    { type: "checkpoint", metadata: { ...metadata, openingIds, openingCount: openingIds.length } },
     { type: "opening", id: openingId(chance) },
     { type: "hard-state", hardState },
   ];

@@ -60,7 +60,7 @@ function refusing<T>(decode: () => T): T {
 function record(chance: FuzzRandom): LogRecord {
   const place = { index: chance.number(), term: chance.number() };
   const all: readonly (() => LogRecord)[] = [
-    () => ({ type: "checkpoint", marks: marks(chance) }),
+    () => ({ type: "checkpoint", metadata: metadata(chance) }),
     () => ({ type: "hard-state", hardState: hardState(chance) }),
     () => ({ type: "incarnation", incarnation: id(chance) as IncarnationId }),
     () => ({ type: "truncate", last: place }),
@@ -76,7 +76,7 @@ function record(chance: FuzzRandom): LogRecord {
   return chance.pick(all)();
 }
 
-function marks(chance: FuzzRandom): StoreMetadata {
+function metadata(chance: FuzzRandom): StoreMetadata {
   return {
     storeId: id(chance) as StoreId,
     incarnation: chance.isOneIn(2) ? undefined : (id(chance) as IncarnationId),
