@@ -1,7 +1,7 @@
 import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import { restoresBefore, type Seen, servingElsewhere, startsWithState } from "../formation/formation-rules.ts";
+import { type PeerStatus, restoresBefore, servingElsewhere, startsWithState } from "../formation/formation-rules.ts";
 import { isYielding } from "../formation/successors.ts";
 import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
@@ -259,7 +259,7 @@ export class OfflineDiagnosis {
     return `group \`${group}\` cannot elect a leader, because all reachable voters joined with \`leadership: "never"\`: ${fix}`;
   }
 
-  #selfStatus(): Seen {
+  #selfStatus(): PeerStatus {
     return { peer: this.#options.selfId, status: this.#options.member.status() };
   }
 }

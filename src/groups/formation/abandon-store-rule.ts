@@ -10,7 +10,7 @@ import {
   isGone,
   isOvertaken,
   joinableIncarnations,
-  type Seen,
+  type PeerStatus,
   servingRival,
   shouldSetAside,
   startsWithState,
@@ -32,8 +32,8 @@ interface ReviewOptions {
   readonly context: MemberContext;
   readonly expect: number | undefined;
   readonly keepsBackup: () => boolean;
-  readonly self: () => Seen;
-  readonly others: () => readonly Seen[];
+  readonly self: () => PeerStatus;
+  readonly others: () => readonly PeerStatus[];
 }
 
 /**
@@ -173,7 +173,7 @@ export class AbandonStoreRule {
   }
 
   #seesNewMember(incarnation: IncarnationId): boolean {
-    const isNew = ({ status }: Seen): boolean =>
+    const isNew = ({ status }: PeerStatus): boolean =>
       status.canVote && (status.incarnation !== incarnation || status.last.index === 0);
     return this.#options.others().some(isNew);
   }

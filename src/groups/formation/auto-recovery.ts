@@ -8,7 +8,7 @@ import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { DroppedMembers } from "./dropped-members.ts";
-import type { Seen } from "./formation-rules.ts";
+import type { PeerStatus } from "./formation-rules.ts";
 import { Inquiry } from "./inquiry.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isOnDisk } from "./on-disk-rule.ts";
@@ -187,7 +187,7 @@ export function isCandidate(status: MemberStatus): boolean {
  * The member with the newest log goes first. On a tie, voters go before learners, because all candidates are connected
  * to the voters, and then the lowest id wins.
  */
-function recoversBefore(a: Seen, b: Seen): boolean {
+function recoversBefore(a: PeerStatus, b: PeerStatus): boolean {
   if (isNewer(a.status.last, b.status.last)) return true;
   if (isNewer(b.status.last, a.status.last)) return false;
   return a.status.role === b.status.role ? a.peer < b.peer : a.status.role === "voter";

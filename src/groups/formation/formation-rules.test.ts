@@ -11,8 +11,8 @@ import {
   decideFormation,
   type FormationView,
   isGone,
+  type PeerStatus,
   type ProvisionalView,
-  type Seen,
   shouldSetAside,
 } from "./formation-rules.ts";
 import { isSucceeded } from "./successor-rule.ts";
@@ -20,7 +20,7 @@ import { isSucceeded } from "./successor-rule.ts";
 /** Peers by id, so that a row can speak of the lowest, the second, … */
 const peers: readonly PeerId[] = ["ada", "bob", "cyd", "dan", "eve", "fay"].map(peer).sort();
 
-function seen(rank: number, change: Partial<MemberStatus> = {}): Seen {
+function seen(rank: number, change: Partial<MemberStatus> = {}): PeerStatus {
   return { peer: peers[rank] as PeerId, status: statusOf({ storeId: store(`of ${rank}`), ...change }) };
 }
 
@@ -31,7 +31,7 @@ const [low, high] = [incarnation("one"), incarnation("two")].sort() as [Incarnat
 const open = (bound: typeof low): Partial<MemberStatus> => ({ role: "voter", incarnation: bound, isOpen: true });
 const provisional: Partial<MemberStatus> = { role: "voter", incarnation: low };
 
-function view(expect: number | undefined, self: number, others: readonly Seen[], known = true): FormationView {
+function view(expect: number | undefined, self: number, others: readonly PeerStatus[], known = true): FormationView {
   const eligible = expect !== undefined;
   return {
     self: seen(self, { canVote: eligible }),
@@ -48,7 +48,7 @@ function view(expect: number | undefined, self: number, others: readonly Seen[],
 const restoring: Partial<MemberStatus> = { isRestoring: true };
 
 /** The view of a member with a backup to restore. */
-function restoringView(expect: number, self: number, others: readonly Seen[], known = true): FormationView {
+function restoringView(expect: number, self: number, others: readonly PeerStatus[], known = true): FormationView {
   return { ...view(expect, self, others, known), self: seen(self, restoring) };
 }
 
@@ -248,10 +248,10 @@ describe("group formation", () => {
         fc.integer({ min: 1, max: 5 }),
         fc.infiniteStream(fc.nat(1_000)),
         (members, expect, order) => {
-          const [self, ...others] = members as [Seen, ...Seen[]];
+          const [self, ...others] = members as [PeerStatus, ...PeerStatus[]];
           const keys = new Map(others.map((other) => [other, order.next().value as number]));
           const shuffled = [...others].sort((a, b) => (keys.get(a) as number) - (keys.get(b) as number));
-          const decide = (list: readonly Seen[]): unknown =>
+          const decide = (list: readonly PeerStatus[]): unknown =>
             decideFormation({
               self,
               expect,
@@ -302,7 +302,7 @@ describe("group formation", () => {
 });
 
 const [lower, mine, higher] = ["x", "y", "z"].map(incarnation).sort() as [IncarnationId, IncarnationId, IncarnationId];
-const leading = (rank: number, bound: IncarnationId, change: Partial<MemberStatus> = {}): Seen =>
+const leading = (rank: number, bound: IncarnationId, change: Partial<MemberStatus> = {}): PeerStatus =>
   seen(rank, { role: "voter", incarnation: bound, leader: peers[rank], ...change });
 const bound: Partial<MemberStatus> = { role: "voter", incarnation: mine };
 

@@ -13,20 +13,20 @@ import { isSucceeded } from "./successor-rule.ts";
 const CONTENDER_DELAYS = 5;
 
 /** A member, as its own status describes it. */
-export interface Seen {
+export interface PeerStatus {
   readonly peer: PeerId;
   readonly status: MemberStatus;
 }
 
 /** What a member with a free store knows when it decides. */
 export interface FormationView {
-  readonly self: Seen;
+  readonly self: PeerStatus;
   /**
    * The number of members needed to form the group. Undefined for a member that never votes, and so never forms one.
    */
   readonly expect: number | undefined;
   /** All connected members, in any order. */
-  readonly others: readonly Seen[];
+  readonly others: readonly PeerStatus[];
   /**
    * Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from
    * this one.
@@ -105,7 +105,7 @@ export function decideFormation(view: FormationView): FormationStep {
     return { type: "wait" };
   const { isRestoring, isHoldingBack } = view.self.status;
   if (isHoldingBack === true) return { type: "wait" };
-  const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
+  const leads = ({ status }: PeerStatus): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };
   if (view.others.some((other) => restoresBefore(other, view.self))) return { type: "wait" };
   if (!isRestoring && view.knowsOfLostStore === true) return { type: "wait" };
@@ -136,7 +136,7 @@ export function decideFormation(view: FormationView): FormationStep {
  * Decides whether a voter starts a new group's first election. The member that formed the group does, unless only some
  * of the voters are reluctant. Then the normal voter with the lowest ID does.
  */
-export function campaignsFirst(self: Seen, otherVoters: readonly Seen[], hasFormedGroup: boolean): boolean {
+export function campaignsFirst(self: PeerStatus, otherVoters: readonly PeerStatus[], hasFormedGroup: boolean): boolean {
   const voters = [self, ...otherVoters];
   const normal = voters.filter(({ status }) => !status.isReluctant).sort(byPeer);
   return normal.length === 0 || normal.length === voters.length ? hasFormedGroup : normal[0] === self;
@@ -178,7 +178,7 @@ function areInitialMembersHere(view: FormationView, expect: number, free: number
  * ID goes first, unless the other has started to bind its store. A member that never votes cannot restore its backup,
  * and only blocks members that have none.
  */
-export function restoresBefore({ peer, status }: Seen, self: Seen): boolean {
+export function restoresBefore({ peer, status }: PeerStatus, self: PeerStatus): boolean {
   if (!status.isRestoring || !self.status.isRestoring) return status.isRestoring;
   return status.canVote && (status.isOpen || peer < self.peer);
 }
@@ -194,7 +194,7 @@ function isDeclined({ incarnation, isOpen }: MemberStatus, declined: readonly In
  * @param bootstrapPeers - the peers at the bootstrap addresses
  */
 export function joinableIncarnations(
-  others: readonly Seen[],
+  others: readonly PeerStatus[],
   left: readonly IncarnationId[],
   bootstrapPeers: readonly PeerId[],
 ): readonly IncarnationId[] {
@@ -220,7 +220,7 @@ export function joinableIncarnations(
  */
 function isOutranked(
   incarnation: IncarnationId | undefined,
-  others: readonly Seen[],
+  others: readonly PeerStatus[],
   bootstrapPeers: readonly PeerId[],
 ): boolean {
   const atBootstrap = others.filter(({ peer }) => bootstrapPeers.includes(peer));
@@ -236,8 +236,8 @@ export interface ProvisionalView {
   readonly incarnation: IncarnationId;
   readonly voters: readonly MemberId[];
   readonly expect: number;
-  readonly self: Seen;
-  readonly others: readonly Seen[];
+  readonly self: PeerStatus;
+  readonly others: readonly PeerStatus[];
   readonly isLeader: boolean;
   readonly hasLeader: boolean;
   /** Too much time has passed since the store got its incarnation, or since a leader was last known. */
@@ -284,8 +284,8 @@ export function startsWithState(incarnation: IncarnationId | undefined): boolean
 }
 
 /** True if the incarnation started with a state, and no connected member reports that it has served since. */
-export function isBeingRestored(incarnation: IncarnationId, others: readonly Seen[]): boolean {
-  const hasServed = ({ status }: Seen): boolean =>
+export function isBeingRestored(incarnation: IncarnationId, others: readonly PeerStatus[]): boolean {
+  const hasServed = ({ status }: PeerStatus): boolean =>
     status.incarnation === incarnation && (status.isServing || status.position > startOf(incarnation).position);
   return startsWithState(incarnation) && !others.some(hasServed);
 }
@@ -294,7 +294,7 @@ export function isBeingRestored(incarnation: IncarnationId, others: readonly See
  * The members that show a different incarnation to be serving: its leader, or its followers if that leader is out of
  * reach.
  */
-export function servingElsewhere(incarnation: IncarnationId, others: readonly Seen[]): readonly Seen[] {
+export function servingElsewhere(incarnation: IncarnationId, others: readonly PeerStatus[]): readonly PeerStatus[] {
   const isOutOfReach = (leader: PeerId | undefined): boolean =>
     leader !== undefined && !others.some(({ peer }) => peer === leader);
   return others.filter(
@@ -307,7 +307,7 @@ export function servingElsewhere(incarnation: IncarnationId, others: readonly Se
  * The serving incarnation to which all members of a restored one that has never served give way. Never one that started
  * empty: the backup may be gone.
  */
-export function servingRival(incarnation: IncarnationId, others: readonly Seen[]): IncarnationId | undefined {
+export function servingRival(incarnation: IncarnationId, others: readonly PeerStatus[]): IncarnationId | undefined {
   if (!isBeingRestored(incarnation, others)) return undefined;
   return others.find(({ status }) => status.isServing && startsWithState(status.incarnation))?.status.incarnation;
 }
@@ -317,7 +317,7 @@ export function servingRival(incarnation: IncarnationId, others: readonly Seen[]
  * one. That group has more members or the lower id. This happens if its only voter was down while the others restored
  * their own backup.
  */
-export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[]): boolean {
+export function isOvertaken(incarnation: IncarnationId, others: readonly PeerStatus[]): boolean {
   const membersOf = (id: IncarnationId): number =>
     others.filter(({ status }) => status.incarnation === id && status.canVote).length;
   if (membersOf(incarnation) > 0) return false;
@@ -328,8 +328,8 @@ export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[])
 }
 
 /** True if free members wait for this incarnation to open, and there is no other one. */
-export function seesOtherMembers(incarnation: IncarnationId, others: readonly Seen[]): boolean {
-  const isElsewhere = ({ status }: Seen): boolean =>
+export function seesOtherMembers(incarnation: IncarnationId, others: readonly PeerStatus[]): boolean {
+  const isElsewhere = ({ status }: PeerStatus): boolean =>
     status.incarnation !== undefined && status.incarnation !== incarnation;
   return !others.some(isElsewhere) && others.some(({ status }) => status.role === "free");
 }
@@ -337,7 +337,7 @@ export function seesOtherMembers(incarnation: IncarnationId, others: readonly Se
 /** True if all other voters report that they left this incarnation. */
 export function haveOthersLeft(
   { self, voters, incarnation }: { self: MemberId; voters: readonly MemberId[]; incarnation: IncarnationId },
-  others: readonly Seen[],
+  others: readonly PeerStatus[],
 ): boolean {
   const hasLeft = (voter: MemberId): boolean =>
     others.some(({ peer, status }) => peer === peerOf(voter) && status.left.includes(incarnation));
@@ -358,12 +358,12 @@ function isLost({ incarnation, voters, others, isLeader }: ProvisionalView): boo
 }
 
 /** True if the incarnation must yield to this member's backup. */
-function yieldsTo({ peer, status }: Seen, { isLeader, voters }: ProvisionalView): boolean {
+function yieldsTo({ peer, status }: PeerStatus, { isLeader, voters }: ProvisionalView): boolean {
   return status.isRestoring && (isLeader || voters.includes(memberId(peer, status.storeId)));
 }
 
 /** True if this member leads a better incarnation than ours. */
-function isBetter({ peer, status }: Seen, view: ProvisionalView): boolean {
+function isBetter({ peer, status }: PeerStatus, view: ProvisionalView): boolean {
   const { incarnation, leader, isOpen } = status;
   if (incarnation === undefined || incarnation === view.incarnation || leader !== peer) return false;
   const difference = holdersOf(incarnation, view) - holdersOf(view.incarnation, view);
@@ -389,17 +389,21 @@ function holdAll(view: ProvisionalView): boolean {
  * only to observers, which never vote, because a majority of voters may still return. The observer leaves only if it
  * will follow the other incarnation, because it might otherwise loop.
  */
-export function isGone(own: MemberStatus, others: readonly Seen[], bootstrapPeers: readonly PeerId[] = []): boolean {
+export function isGone(
+  own: MemberStatus,
+  others: readonly PeerStatus[],
+  bootstrapPeers: readonly PeerId[] = [],
+): boolean {
   if (own.incarnation === undefined || own.distance < DISTANCE_MAX) return false;
   const [next, another] = joinableIncarnations(others, [...own.left, own.incarnation], bootstrapPeers);
   if (next === undefined || another !== undefined || next === own.incarnation) return false;
   return others.some(({ status }) => status.isOpen && status.incarnation === next && status.leader !== undefined);
 }
 
-function rankOf(self: Seen, sorted: readonly Seen[]): number {
+function rankOf(self: PeerStatus, sorted: readonly PeerStatus[]): number {
   return sorted.filter(({ peer }) => peer < self.peer).length;
 }
 
-function byPeer(a: Seen, b: Seen): number {
+function byPeer(a: PeerStatus, b: PeerStatus): number {
   return a.peer < b.peer ? -1 : 1;
 }

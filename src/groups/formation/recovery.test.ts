@@ -26,7 +26,7 @@ import { ChunkList } from "../machine/plain/plain-chunks.ts";
 import { runtimeOf } from "../machine/runtime.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { emptyReplica } from "../raft-node/replay-store.ts";
-import type { Seen } from "./formation-rules.ts";
+import type { PeerStatus } from "./formation-rules.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";
 import { ExportReader, exportState, readImport } from "./state-export.ts";
 
@@ -51,7 +51,7 @@ class Bench {
   readonly scope = new Scope(this.env, (cause) => this.world.fail(cause));
   readonly storage: MemoryStorage = memoryStore(this.env, "ada");
   readonly entries: Entry[] = [];
-  readonly others: Seen[] = [];
+  readonly others: PeerStatus[] = [];
   readonly begun: NewIncarnation[] = [];
   last: LogPosition = { index: END, term: 1 };
   /** The store has been quarantined. */

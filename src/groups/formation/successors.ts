@@ -1,6 +1,6 @@
 import type { Raft } from "../../raft/index.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
-import type { Seen } from "./formation-rules.ts";
+import type { PeerStatus } from "./formation-rules.ts";
 import { holdsAllCommands, isNewer } from "./successor-rule.ts";
 
 type LogHolder = Pick<RaftNode, "incarnation" | "isLeader" | "leader"> & {
@@ -13,7 +13,7 @@ type LogHolder = Pick<RaftNode, "incarnation" | "isLeader" | "leader"> & {
  * A leader's uncommitted commands may still be acknowledged, so the successor must hold those too, and it must serve.
  * For any other member, a log that Raft's election rule does not rank above the recovered one is enough.
  */
-export function successorsOf(raftNode: LogHolder, others: readonly Seen[]): readonly Seen[] {
+export function successorsOf(raftNode: LogHolder, others: readonly PeerStatus[]): readonly PeerStatus[] {
   const { incarnation, isLeader, driver } = raftNode;
   return others.filter(({ status }) => {
     if (status.origins.length === 0 || !status.isOpen || status.incarnation === incarnation) return false;
@@ -27,7 +27,7 @@ export function successorsOf(raftNode: LogHolder, others: readonly Seen[]): read
 /**
  * True if this member is about to join a successor. A member that follows a leader leaves the decision to that leader.
  */
-export function isYielding(raftNode: LogHolder, others: readonly Seen[]): boolean {
+export function isYielding(raftNode: LogHolder, others: readonly PeerStatus[]): boolean {
   if (successorsOf(raftNode, others).length === 0) return false;
   const { leader, isLeader, incarnation } = raftNode;
   if (isLeader || leader === undefined) return true;

@@ -6,7 +6,7 @@
  */
 import { equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import { decideFormation, type Seen } from "../../../src/groups/formation/formation-rules.ts";
+import { decideFormation, type PeerStatus } from "../../../src/groups/formation/formation-rules.ts";
 import { incarnation, peer, statusOf, store } from "../../support/groups/kit.ts";
 import { explore, type ModelStep } from "./explore.ts";
 
@@ -28,8 +28,8 @@ type Step = ModelStep<World, "two groups">;
 
 const next = (phase: Phase): Phase => PHASES[PHASES.indexOf(phase) + 1] as Phase;
 
-function seen(node: number, phase: Phase): Seen {
-  const id = PEERS[node] as Seen["peer"];
+function seen(node: number, phase: Phase): PeerStatus {
+  const id = PEERS[node] as PeerStatus["peer"];
   const isBound = phase === "bound" || phase === "leading";
   const status = statusOf({
     storeId: store(`${node}`),

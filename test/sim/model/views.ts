@@ -1,7 +1,7 @@
 import {
   decideFormation,
   mayAcceptGenesis,
-  type Seen,
+  type PeerStatus,
   shouldSetAside,
 } from "../../../src/groups/formation/formation-rules.ts";
 import { memberId } from "../../../src/groups/log/member-id.ts";
@@ -94,7 +94,7 @@ export function formationChoices(state: State, self: number, setting: Setting): 
 }
 
 /** True if the view has a status of every other node, and shows each open store as open. Such a store was open before a late member started. */
-function haveAllAnswered({ nodes }: State, self: number, others: readonly Seen[]): boolean {
+function haveAllAnswered({ nodes }: State, self: number, others: readonly PeerStatus[]): boolean {
   return nodes.every(({ lives }, node) => {
     const status = others.find(({ peer }) => peer === PEERS[node])?.status;
     return node === self || (status !== undefined && (status.isOpen || lives[0]?.wasOpen !== true));
@@ -102,7 +102,7 @@ function haveAllAnswered({ nodes }: State, self: number, others: readonly Seen[]
 }
 
 /** A free member that never forms is not eligible. It reports `isUnfit` to 0.4.0 members, which has the same effect. */
-function withKind({ kinds }: Setting, node: number, one: Seen): Seen {
+function withKind({ kinds }: Setting, node: number, one: PeerStatus): PeerStatus {
   if (kinds?.[node] !== "never" || one.status.role !== "free") return one;
   return { ...one, status: { ...one.status, neverForms: true, canVote: false } };
 }
@@ -136,8 +136,8 @@ export function mayGiveUp(state: State, self: number, place: number, setting: Se
 }
 
 /** All views of the other nodes. A view has nothing of a node, or anything that the node ever said. */
-function views(state: State, self: number, setting: Setting): readonly (readonly Seen[])[] {
-  let all: Seen[][] = [[]];
+function views(state: State, self: number, setting: Setting): readonly (readonly PeerStatus[])[] {
+  let all: PeerStatus[][] = [[]];
   state.nodes.forEach((node, index) => {
     if (index === self || !hasStarted(state, setting, index)) return;
     const said = everSaid(node, index).map((one) => withKind(setting, index, one));
@@ -146,8 +146,8 @@ function views(state: State, self: number, setting: Setting): readonly (readonly
   return all;
 }
 
-function everSaid({ store, lives, past }: Node, node: number): Seen[] {
-  const all: Seen[] = [];
+function everSaid({ store, lives, past }: Node, node: number): PeerStatus[] {
+  const all: PeerStatus[] = [];
   const say = (which: number, history: History | undefined): void => {
     all.push(seen(node, { store: which }));
     if (history === undefined) return;
@@ -169,9 +169,9 @@ interface Said {
   readonly isLed?: boolean;
 }
 
-const statuses = new Map<string, Seen>();
+const statuses = new Map<string, PeerStatus>();
 
-function seen(node: number, { store, life, isOpen: open = false, isLed = false }: Said): Seen {
+function seen(node: number, { store, life, isOpen: open = false, isLed = false }: Said): PeerStatus {
   const key = `${node}.${store}.${life?.incarnation}.${life?.isNonVoter}.${open}.${isLed}`;
   const known = statuses.get(key);
   if (known !== undefined) return known;
@@ -183,13 +183,13 @@ function seen(node: number, { store, life, isOpen: open = false, isLed = false }
     leader: isLed ? PEERS[node] : undefined,
     ...(life === undefined ? {} : { incarnation: INCARNATIONS[life.incarnation], role }),
   });
-  const made = { peer: PEERS[node] as Seen["peer"], status };
+  const made = { peer: PEERS[node] as PeerStatus["peer"], status };
   statuses.set(key, made);
   return made;
 }
 
 function memberOf({ node, store }: Voter) {
-  return memberId(PEERS[node] as Seen["peer"], STORES[node]?.[store] as MemberStatus["storeId"]);
+  return memberId(PEERS[node] as PeerStatus["peer"], STORES[node]?.[store] as MemberStatus["storeId"]);
 }
 
 /** The key of the latest state, since several questions in a row are about the same state. */
