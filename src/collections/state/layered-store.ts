@@ -54,6 +54,6 @@ export class LayeredStore extends Store {
   onUntimed(): void {}
   removeDue(): void {}
   forget(): void {}
-  bound(): void {}
+  setMemoryLimit(): void {}
   stay(): void {}
 }

@@ -94,7 +94,7 @@ const bound = operationType<SetBound>({
     bytesMax: reader.varint() || undefined,
   }),
   apply(store, { peer, bytesMax }) {
-    store.bound(peer, bytesMax);
+    store.setMemoryLimit(peer, bytesMax);
     return true;
   },
 });

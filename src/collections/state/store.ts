@@ -189,7 +189,7 @@ export abstract class Store {
   /** Forgets a client that has been idle for a long time. */
   abstract forget(client: number): void;
   /** Records a voter's memory limit. */
-  abstract bound(peer: PeerId, bytesMax: number | undefined): void;
+  abstract setMemoryLimit(peer: PeerId, bytesMax: number | undefined): void;
   /** Records that a call of the current client is still queued, or with 0, that it gave up. */
   abstract stay(number: number, waitMs: number): void;
 
