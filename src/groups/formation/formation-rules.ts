@@ -169,8 +169,8 @@ function contendersOf({ self, others }: FormationView): number {
  */
 function areInitialMembersHere(view: FormationView, expect: number, free: number): boolean {
   const { others, awaited, declined, isDiscoveryComplete } = view;
-  const bound = others.filter(({ status }) => isDeclined(status, declined)).length;
-  return (isDiscoveryComplete || awaited.length === 0) && free + bound >= expect;
+  const declinedCount = others.filter(({ status }) => isDeclined(status, declined)).length;
+  return (isDiscoveryComplete || awaited.length === 0) && free + declinedCount >= expect;
 }
 
 /**
