@@ -84,6 +84,13 @@ scenario("an idle worker on the third member starts a job without delay, next to
   busy.at(0).resolve();
 });
 
+scenario("the first job of a queue without workers reaches the third member without delay", async (nodes) => {
+  const roles = await start(nodes);
+  await makeBusy(roles);
+  await roles.writer.collection(Jobs).add("first");
+  within(PROMPT_MS, await msOf(nodes, roles.other.when.reaches(roles.writer.position)));
+});
+
 scenario(
   "a call of `run` on the third member gets its result without delay, although the worker stays busy",
   async (nodes) => {
