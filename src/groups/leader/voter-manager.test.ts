@@ -22,7 +22,7 @@ function seen(name: string, change: Partial<MemberStatus> = {}, at = name): Grou
 }
 
 function follower(of: MemberId, silentTicks = 0): ProgressStatus {
-  return { member: of, state: "replicate", match: 100, next: 101, inflightBytes: 0, silentTicks };
+  return { member: of, state: "replicate", match: 100, next: 101, inflightBytes: 0, silentTicks, ackedRound: 0 };
 }
 
 function view(change: Partial<GroupView>): GroupView {

@@ -96,7 +96,7 @@ function viewOf({ members, voters, maxVoters }: Group, leader: Member): GroupVie
     ...{ self: leader.id, voters: idsOf(voters), others, incarnation: INCARNATION, commit: 1, maxVoters, floor: FLOOR },
     ...{ isLeaving: false, neverLeads: false, isDiscovered: () => true },
     progress: followers.map(({ id }) => {
-      return { member: id, state: "replicate", match: 1, next: 2, inflightBytes: 0, silentTicks: 0 };
+      return { member: id, state: "replicate", match: 1, next: 2, inflightBytes: 0, silentTicks: 0, ackedRound: 0 };
     }),
     history: { isVolatile, neverForms: (id) => neverForms(byId(id)), isClosing: never, isCloseDue: never },
     isPromotable: (id) => !byPeer(id).isUnfit,
