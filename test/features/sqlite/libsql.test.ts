@@ -216,7 +216,7 @@ it("at the limit, streams are evicted in order: abandoned, idle for 30 seconds, 
       const { post, send, abandoned, reused } = streamsOf(db);
       const [idleReused, idleUnused] = [await reused(), await send({})];
       await sim.sleep(31_000);
-      const kept = [await reused(), await abandoned({ requests: [STORE] })];
+      const kept = [await reused(), await send({ requests: [STORE] })];
       kept.push(await send({ requests: [execute("BEGIN")] }));
       const unused = [await send({}), await send({})];
       const lost = [await abandoned({ baton: await send({}) }), await abandoned()];
@@ -230,6 +230,22 @@ it("at the limit, streams are evicted in order: abandoned, idle for 30 seconds, 
         [...order, ...kept].map((_, at) => (at < evictions ? 400 : 200)),
       );
     }
+  }));
+
+// `@libsql/client` stores a transaction's first statement in the request that has its `BEGIN`.
+it("transactions that time out before they start do not lock their caller out", () =>
+  withDatabase(alone, async ({ sim, dbs: [db] }) => {
+    const { post, send } = streamsOf(db);
+    const requests = [STORE, execute("BEGIN IMMEDIATE")];
+    const baton = await send({ requests: [execute("BEGIN IMMEDIATE")] }, { caller: "bob" });
+    const timeout = new AbortController();
+    const waiting = Array.from({ length: 256 }, () => send({ requests }, { signal: timeout.signal }));
+    await sim.sleep(500);
+    timeout.abort();
+    await Promise.all(waiting);
+    await send({ baton, requests: [CLOSE] }, { caller: "bob" });
+    const { status, codes } = await post({ requests });
+    deepEqual([status, codes], [200, ["ok", "ok"]]);
   }));
 
 it("a caller evicts the streams of others only at the server's limit", () =>
