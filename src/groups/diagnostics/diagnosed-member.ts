@@ -33,6 +33,7 @@ export interface DiagnosedNode
     | "commit"
     | "isLeader"
     | "isOpen"
+    | "hasCommands"
     | "isOnline"
     | "isStalled"
     | "seesQuorum"

@@ -36,7 +36,7 @@ export class SplitBrain {
     const { member, connections } = this.#options;
     const { raftNode, formation } = member;
     const own = member.status();
-    if (raftNode?.replica.isOpen !== true) return [];
+    if (raftNode?.isOpen !== true) return [];
     if (isLeaderlessObserver(own) && !raftNode.seesVoter) return [];
     const isRival = (connection: MemberConnection): boolean =>
       connection.status.isOpen &&
@@ -46,6 +46,8 @@ export class SplitBrain {
     const witnesses = connections.all.filter(({ status }) => !isLeaderlessObserver(status));
     const incarnations = witnesses.filter(isRival).map(({ status }) => status.incarnation);
     const rivals = new Set(incarnations.filter((one) => one !== undefined && one !== raftNode.incarnation));
+    // The opening may still be undone, unless it is applied or commands follow it. A restarted voter has applied nothing.
+    if (rivals.size === 0 || !(raftNode.replica.isOpen || raftNode.hasCommands)) return [];
     return ([...rivals] as IncarnationId[]).sort().slice(0, RIVALS_MAX);
   }
 

@@ -3,7 +3,7 @@
 import { equal } from "node:assert/strict";
 import { mosaikError } from "../../../../src/env/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../../../src/storage/index.ts";
-import { Counter, type Counters, expectErrors, scenario } from "../../../support/groups/nodes.ts";
+import { Counter, type Counters, expectErrors, type NodeOptions, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 
 const SEEDS = [1];
@@ -79,6 +79,34 @@ scenario(
     nodes.network("bob").groups.join("counter", { expect: 1, machine: Counter, discard });
     await expectResolved(nodes, "ada", "rival");
     await expectResolved(nodes, "bob", "rival");
+  },
+  SEEDS,
+);
+
+scenario(
+  "a voter that restarts without a quorum reports `rival`, although it has applied nothing",
+  async (nodes) => {
+    const error =
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `mosaik discard`, which loses its writes, so back it up first";
+    expectErrors(nodes, error, error);
+    nodes.invariants.allowRivals();
+    const disks = new Map(
+      ["ada", "bob", "cyd"].map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]),
+    );
+    const start = async (name: string, expect: number, options: NodeOptions = {}) => {
+      const network = await nodes.start(name, { ...options, disk: disks.get(name) as SimDisk, nodeName: name });
+      return network.groups.join("counter", { expect, machine: Counter });
+    };
+    const [ada] = [await start("ada", 2), await start("bob", 2)];
+    await ada.execute({ add: 1 });
+    for (const name of ["ada", "bob"]) {
+      nodes.kill(name);
+      disks.get(name)?.crash();
+    }
+    await (await start("cyd", 1, { bootstrap: [] })).execute({ add: 1 });
+    const restarted = await start("ada", 2);
+    await expectProblem(nodes, "ada", "rival", /on `cyd`/);
+    equal(restarted.position, 0);
   },
   SEEDS,
 );

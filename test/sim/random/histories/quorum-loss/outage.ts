@@ -193,11 +193,7 @@ export class Outage {
       if (await comes(context, 5_000, isServed, 100)) break;
       await this.#recover(this.#survivors.reduce((a, b) => (isNewer(b.group.logEnd, a.group.logEnd) ? b : a)));
     }
-    // A member that restarted without a snapshot does not report `rival` itself, because it has applied nothing.
-    const isStranded = (member: Member): boolean =>
-      member.incarnation === this.#incarnation && member.group.position === 0 && !member.reports("outranked");
-    const isApart = (member: Member): boolean =>
-      member.incarnation === undefined || member.reports("rival") || isStranded(member);
+    const isApart = (member: Member): boolean => member.incarnation === undefined || member.reports("rival");
     let splitSinceUs: number | undefined;
     const isSettled = (): boolean => {
       const { nowUs } = simulation.world;
