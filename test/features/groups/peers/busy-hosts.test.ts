@@ -27,3 +27,15 @@ test("a burst on a slow link ends no lock although the leader is busy", () =>
     await whileBusy(sim, leader, 200, () => burst(follower, 4, { timeoutMs: 120_000 }));
     ok(lock.isHeld);
   }, ONCE));
+
+for (const mbitPerSecond of [2, 5]) {
+  test(`a burst at ${mbitPerSecond} Mbit/s ends no lock although all members are busy`, () =>
+    simulate(async (sim) => {
+      const { leader, follower, third } = await startVoters(sim, { delayMs: 35, mbitPerSecond });
+      const lock = await leader.group.collection(defineLocks("tills")).acquire("a");
+      const write = () => burst(leader, 6, { timeoutMs: 120_000 });
+      const withThird = async () => void (await whileBusy(sim, third, 250, write));
+      await whileBusy(sim, leader, 250, async () => void (await whileBusy(sim, follower, 250, withThird)));
+      ok(lock.isHeld);
+    }, ONCE));
+}
