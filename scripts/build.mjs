@@ -40,16 +40,19 @@ const FORMATS = [
   ["es", "js"],
   ["cjs", "cjs"],
 ];
-/** The maps only translate stack frames to lines of the repository, so they need not contain the sources. */
-const SOURCE_MAPS = {
-  sourcemap: true,
+/**
+ * The maps only translate stack frames to lines of the repository, so they need not contain the sources. CommonJS files get none, because Node
+ * loads the ES modules even for `require`.
+ */
+const sourceMapsOf = (format) => ({
+  sourcemap: format === "es",
   sourcemapExcludeSources: true,
   // Source maps name files by their paths in the repository.
   sourcemapPathTransform: (path, map) =>
     relative(ROOT, resolve(dirname(map), path))
       .replace(/^/, "../")
       .replaceAll("\\", "/"),
-};
+});
 const { out: DIST, skipsCheck } = parseOptions();
 
 const isPreparing = process.env.npm_lifecycle_event === "prepare";
@@ -124,14 +127,12 @@ async function writeCode() {
       generatedCode: "es2015",
       hoistTransitiveImports: false,
       minifyInternalExports: false,
-      ...SOURCE_MAPS,
+      ...sourceMapsOf(format),
     });
   }
   await bundle.close();
   for (const name of Object.keys(programs)) chmodSync(join(DIST, `${name}.js`), 0o755);
-  for (const name of [...Object.keys(programs), "shared-ui"]) {
-    for (const ending of ["cjs", "cjs.map"]) rmSync(join(DIST, `${name}.${ending}`));
-  }
+  for (const name of [...Object.keys(programs), "shared-ui"]) rmSync(join(DIST, `${name}.cjs`));
   return packagesOf(bundle.watchFiles);
 }
 
@@ -152,7 +153,12 @@ async function writeClient() {
     });
     cache = bundle.cache;
     for (const [format, ending] of FORMATS) {
-      await bundle.write({ file: join(DIST, `${name}.${ending}`), format, generatedCode: "es2015", ...SOURCE_MAPS });
+      await bundle.write({
+        file: join(DIST, `${name}.${ending}`),
+        format,
+        generatedCode: "es2015",
+        ...sourceMapsOf(format),
+      });
     }
     await bundle.close();
   }
@@ -342,7 +348,7 @@ async function writeTypes() {
 
 /**
  * Writes the declarations, and checks the types, which esbuild only removes. `prepare` skips the check, since it would slow each installation from git.
- * `npm pack` and `npm publish` run `prepare` too, so they rely on `npm run typecheck` in CI, which builds with `--no-check` to check types only once.
+ * `npm pack` runs `prepare` too, so it relies on `npm run typecheck` in CI, which builds with `--no-check` to check types only once.
  */
 function declare(folder) {
   const tsc = join(ROOT, "node_modules", "typescript", "bin", "tsc");
