@@ -1,5 +1,7 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+// @ts-expect-error: a plain script has no types
+import { stagePackage } from "../../../scripts/pack.mjs";
 import { ROOT } from "../../support/root.ts";
 import { run } from "./run.ts";
 
@@ -18,13 +20,12 @@ export interface Pack {
 export async function pack(folder: string): Promise<Pack> {
   const unpacked = join(folder, "package");
   mkdirSync(unpacked);
-  for (const file of ["package.json", "README.md", "LICENSE", "CHANGELOG.md", "SECURITY.md"])
-    cpSync(join(ROOT, file), join(unpacked, file));
+  stagePackage(unpacked);
   const built = process.env["MOSAIK_BUILT"];
   if (built === undefined)
     await run(ROOT, process.execPath, ["scripts/build.mjs", "--no-check", "--out", join(unpacked, "dist")]);
   else cpSync(built, join(unpacked, "dist"), { recursive: true });
-  const { stdout } = await run(folder, "npm", ["pack", "./package", "--json", "--ignore-scripts"]);
+  const { stdout } = await run(folder, "npm", ["pack", "./package", "--json"]);
   const [packed] = JSON.parse(stdout) as [{ filename: string; files: readonly { path: string }[] }];
   return { path: join(folder, packed.filename), files: packed.files.map(({ path }) => path).sort() };
 }
