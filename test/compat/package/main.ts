@@ -1,12 +1,12 @@
 /**
- * Builds and packs this checkout, and tests the tarball in fresh projects like those of users.
+ * Builds and packs this checkout, and tests the tarball in fresh projects like those of users. `MOSAIK_TARBALL` names an existing one to test.
  *
  *     npm run test:package [-- NAME...]
  *
  * With names, only trials run that have one of them in their own name. The last line says what was left out since it cannot be had here.
  * Exit codes: 0 all is well; 1 a trial failed; 2 wrong usage, or a trial that was asked for by name was left out; 3 the package cannot be built.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MissingPeer } from "../../../bench/harness.ts";
@@ -51,7 +51,8 @@ if (leftOut.length > 0 && process.argv.length > 2) process.exitCode ??= 2;
 console.log(leftOut.length === 0 ? "left out: nothing" : `left out: ${leftOut.join("; ")}`);
 
 async function prepare(): Promise<Given> {
-  const { path } = await pack(folder);
+  const tarball = process.env["MOSAIK_TARBALL"];
+  const path = tarball === undefined ? (await pack(folder)).path : realpathSync(tarball);
   return { folder, pack: path, repository: await createRepository(folder) };
 }
 

@@ -3,13 +3,14 @@ import { BUNDLERS } from "./bundlers.ts";
 import { EXCHANGE } from "./exchange.ts";
 import { FRAMEWORKS } from "./frameworks.ts";
 import { KEYV } from "./keyv.ts";
+import { LINTERS } from "./linters.ts";
 import { MANAGERS } from "./managers.ts";
 import { NESTJS } from "./nestjs.ts";
 import { NEWEST } from "./newest.ts";
 import { NODES } from "./nodes.ts";
 import { PM2 } from "./pm2.ts";
 import { PROJECTS } from "./projects.ts";
-import { README } from "./readme.ts";
+import { COUNTER_FROM_GIT, README } from "./readme.ts";
 import { RELEASED } from "./released.ts";
 import { RUNTIMES } from "./runtimes.ts";
 import { SHARDS } from "./shards.ts";
@@ -33,9 +34,11 @@ export const TRIALS: readonly Trial[] = [
   KEYV,
   VITE,
   SVELTEKIT,
+  COUNTER_FROM_GIT,
   ...MANAGERS,
   ...PROJECTS,
   ...RUNTIMES,
+  LINTERS,
   RELEASED,
   README,
 ];
