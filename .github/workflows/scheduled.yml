@@ -1,4 +1,5 @@
 # Runs `test:release` every night and `test:full` every Sunday, with one job for each part of scripts/test-parts.mjs.
+# The parts of `test:release` also run on the newest LTS version of Node.
 name: Scheduled
 
 on:
@@ -24,6 +25,7 @@ jobs:
     timeout-minutes: 5
     outputs:
       parts: ${{ steps.list.outputs.parts }}
+      nodes: ${{ env.TIER == 'release' && '["20", "lts"]' || '["20"]' }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,18 +37,19 @@ jobs:
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
 
   part:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.part.name }}, Node ${{ matrix.node }}
     needs: list
     strategy:
       fail-fast: false
       matrix:
-        include: ${{ fromJSON(needs.list.outputs.parts) }}
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
+        node: ${{ fromJSON(needs.list.outputs.nodes) }}
     runs-on: ubuntu-24.04
     # The part's own limit, and time for the setup.
-    timeout-minutes: ${{ matrix.jobMinutes }}
+    timeout-minutes: ${{ matrix.part.jobMinutes }}
     container:
       # The tests use Debian packages and run as root. On Ubuntu, `chromium` is only available as a snap.
-      image: node:20-bookworm
+      image: node:${{ matrix.node }}-bookworm
       # --privileged allows network namespaces, tmpfs mounts and strace. --init reaps the processes that tests kill.
       options: --privileged --init
     steps:
@@ -57,4 +60,4 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       # The seed comes from the list, so a job that is run again on a later day repeats the same work.
-      - run: npm run "test:$TIER" -- --only ${{ matrix.name }} --seed ${{ matrix.seed }}
+      - run: npm run "test:$TIER" -- --only ${{ matrix.part.name }} --seed ${{ matrix.part.seed }}
