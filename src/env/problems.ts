@@ -70,6 +70,8 @@ export interface ProblemReporter {
 /** The problems of one group. */
 export interface GroupProblems extends ProblemReporter {
   readonly all: readonly Problem[];
+  /** Returns whether the node has this problem outside of any group. */
+  hasNodeProblem(code: ProblemCode): boolean;
   /** Drops a problem without logging it as resolved, because a different problem now covers it. */
   withdraw(code: ProblemCode, key: string): void;
   /** Drops all of the group's problems without logging them as resolved. Called when the member is gone. */
@@ -154,6 +156,7 @@ export class Problems implements ProblemReporter {
       get all() {
         return problems.all.filter((problem) => problem.group === group);
       },
+      hasNodeProblem: (code) => this.all.some((problem) => problem.code === code && problem.group === undefined),
       begin: (code, key, message, options) => this.#openProblem({ code, key, group, isSecret }, message, options),
       end: (code, key) => this.#closeProblem(idOf(group, code, key)),
       withdraw: (code, key) => void this.#open.delete(idOf(group, code, key)),

@@ -109,6 +109,8 @@ export class OfflineDiagnosis {
       known,
       isUnfit,
       isSearching: !directory.isBootstrapped,
+      hasNoPeers: directory.peers().length === 0,
+      isDuplicated: this.#options.problems.hasNodeProblem("duplicate-identity"),
     });
     const { silent } = this.#options.member.formation.wait;
     return silent.length === 0 ? reason : { ...reason, text: `${reason.text}. ${noAnswerFrom(silent)}` };

@@ -44,6 +44,10 @@ export interface OfflineView {
   readonly known: number;
   /** `bootstrap` has not led to any node yet, and may still do so. Default: false. */
   readonly isSearching?: boolean;
+  /** Discovery knows no other node, in any group. Default: false. */
+  readonly hasNoPeers?: boolean;
+  /** Another node uses this node's identity, so the missing voters may be serving with that node. Default: false. */
+  readonly isDuplicated?: boolean;
   /** This member has caught up with a leader, so only a call is waiting. Default: false. */
   readonly isOnline?: boolean;
   /** The missing voters may have been replaced, and the leader was lost only just now. Default: false. */
@@ -65,6 +69,8 @@ export const HOW_TO_DISCARD =
   "stop all its members, run `mosaik discard` on each one that has a data directory, and start them again. That loses its writes, so first back it up or copy what you need";
 
 const NEVER_FORMING = ". Members whose `formation` forbids them to form the group do not count";
+const NO_PEERS = "no other node is reachable: check `bootstrap`, or start the others with the same `secret`";
+const DUPLICATED = "another node uses this identity: stop the copy";
 const UNANSWERED =
   "has not answered: it may be overloaded or unreachable, or waiting for a write that no majority can store";
 const LEADERLESS = "has no leader that serves: if this persists, check the problems of its voters";
@@ -96,6 +102,8 @@ export function whyOffline(view: OfflineView): OfflineReason {
       return { code: "waiting", text: `the leader of group ${name} ${UNANSWERED}` };
     if (seen >= needed || view.mayBeElecting === true)
       return { code: "waiting", text: `group ${name} is electing a leader` };
+    if (view.isDuplicated === true)
+      return { code: "no-quorum", text: `this member cannot reach a quorum of group ${name}, because ${DUPLICATED}` };
     const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
     const fix = adviceWithoutQuorum(view);
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
@@ -118,6 +126,7 @@ export function whyOffline(view: OfflineView): OfflineReason {
       code: "waiting",
       text: `${waits}; \`require.vote\` has not admitted this node, so start members that are allowed to vote`,
     };
+  if (view.hasNoPeers === true && members === 0) return { code: "waiting", text: `${NO_PEERS}; ${waits}` };
   return {
     code: "waiting",
     text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`${view.hasNeverForming === true ? NEVER_FORMING : ""}`,
