@@ -15,11 +15,10 @@ export const DEFAULT_NO_LEADER_REASON: NoLeaderReason = { state: "offline", reas
 /** The error for a command that was not sent because there was no leader. */
 export function noLeaderBeforeDeadline(
   rejected: readonly unknown[],
-  { state, reason, isCatchingUp }: NoLeaderReason,
+  { state, reason }: NoLeaderReason,
   cause: unknown,
 ): MosaikError {
-  const why = isCatchingUp === true ? "" : ", because no leader was available";
-  return mosaikError("group-offline", `the command was not sent${why} before the deadline: ${reason}`, {
+  return mosaikError("group-offline", `the command was not sent before the deadline: ${reason}`, {
     outcome: "not-applied",
     details: { state },
     hidden: { rejected },
@@ -129,7 +128,8 @@ export function resultUnavailable(position: number): MosaikError {
  * caller knew the reason.
  */
 export function rejectedWithoutReason(position: number, count: number): MosaikError {
-  return mosaikError("command-rejected", `the state machine rejected the command at position ${position}`, {
+  const text = `the state machine rejected the command at position ${position}; the reason is no longer known`;
+  return mosaikError("command-rejected", text, {
     outcome: count === 1 ? "not-applied" : "applied",
     details: { reason: "unknown" },
     hidden: { data: undefined },
