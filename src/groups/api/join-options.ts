@@ -92,26 +92,31 @@ export function expectOf(options: RoleOptions, byDefault: () => number | undefin
   throw badOption("expect", `is missing: it must be ${expectRule()}. ${fix}`);
 }
 
+/** How messages explain a minimum that depends on a different option. */
+type MinimumBasis = Readonly<{ setting: string; formula: string }>;
+const HEARTBEATS: MinimumBasis = { setting: "heartbeat", formula: "4 heartbeat intervals" };
+const ELECTION_TIMEOUT: MinimumBasis = { setting: "election timeout", formula: "the election timeout" };
+
 export function timingOf({ tuning, ...options }: OpenOptions & { readonly leadership?: unknown }): Timing {
   /**
    * Reads one option in milliseconds.
    *
-   * @param least - explains the minimum in the message
+   * @param basis - set if the minimum depends on a different option
    */
-  const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, least = ""): number => {
-    const value = Number(tuning?.[name] ?? otherwise);
+  const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, basis?: MinimumBasis): number => {
+    const given = tuning?.[name] ?? undefined;
+    const value = Number(given ?? otherwise);
     if (value >= min && value <= max) return value;
-    throw badOption(`tuning.${name}`, `must be from ${min}${least} to ${max}, got ${kindOf(tuning?.[name])}`);
+    if (given === undefined && basis !== undefined) {
+      const problem = `is not set, and the default of ${otherwise} is too short for this ${basis.setting}`;
+      throw badOption(`tuning.${name}`, `${problem}: set it to at least ${min}`);
+    }
+    const least = basis === undefined ? min : `${min} (${basis.formula})`;
+    throw badOption(`tuning.${name}`, `must be from ${least} to ${max}, got ${kindOf(given)}`);
   };
   const isGiven = (name: keyof GroupTuning): boolean => (tuning?.[name] ?? "") !== "";
   const heartbeatIntervalMs = ms("heartbeatIntervalMs", 150, 25, 60_000);
-  const electionTimeoutMs = ms(
-    "electionTimeoutMs",
-    1_000,
-    4 * heartbeatIntervalMs,
-    600_000,
-    " (4 heartbeat intervals)",
-  );
+  const electionTimeoutMs = ms("electionTimeoutMs", 1_000, 4 * heartbeatIntervalMs, 600_000, HEARTBEATS);
   return {
     heartbeatIntervalMs,
     electionTimeoutMs,
@@ -119,8 +124,8 @@ export function timingOf({ tuning, ...options }: OpenOptions & { readonly leader
     neverLeads: "leadership" in options && options.leadership === "never",
     spreadLeaders: spreadLeadersOf(tuning?.spreadLeaders),
     promoteAfterMs: ms("promoteAfterMs", 1_000, 0, 3_600_000),
-    removeDeadAfterMs: ms("removeDeadAfterMs", 30_000, electionTimeoutMs, 86_400_000, " (the election timeout)"),
-    sessionTtlMs: ms("sessionTtlMs", 600_000, electionTimeoutMs, 604_800_000, " (the election timeout)"),
+    removeDeadAfterMs: ms("removeDeadAfterMs", 30_000, electionTimeoutMs, 86_400_000, ELECTION_TIMEOUT),
+    sessionTtlMs: ms("sessionTtlMs", 600_000, electionTimeoutMs, 604_800_000, ELECTION_TIMEOUT),
     versionDelayMs: isGiven("versionDelayMs") ? ms("versionDelayMs", 0, 0, 604_800_000) : undefined,
   };
 }
