@@ -1,6 +1,7 @@
 // `onCompleted` and `onFailed`, and what is kept of an error.
-import { deepEqual, equal, rejects, throws } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, rejects, throws } from "node:assert/strict";
 import { once } from "node:events";
+import { inspect } from "node:util";
 import { defineQueue, type Queue, Rejection, type WorkOptions } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { codeOf, Held, LEASE, local, observer, outcomeOf, soon, summary, voter } from "./setup.ts";
@@ -108,3 +109,18 @@ local("a failure keeps the `code` and `status` of its error", async (shop) => {
     details: { id: "0", reason: "error", message: "down", code: "E_BUSY", status: 503 },
   });
 });
+
+scenario(
+  "the log calls a `Rejection` a rejected job",
+  async (nodes) => {
+    const shop = await voter(nodes, "ada");
+    const jobs = shop.collection(Jobs);
+    jobs.work(() => Promise.reject(new Rejection("bounced")));
+    await jobs.add("mail");
+    await shop.when.matches(() => jobs.counts.failed === 1);
+    const logged = inspect(nodes.log.find(({ message }) => message === "a job has failed")?.fields);
+    match(logged, /Rejection: the handler rejected the job: bounced\n.*hooks\.test/);
+    doesNotMatch(logged, /the command was rejected/);
+  },
+  [1],
+);
