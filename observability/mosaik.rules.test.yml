@@ -427,6 +427,20 @@ tests:
               description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove files outside `dataDir` from it, or delete rows."
       - { eval_time: 21m, alertname: MosaikDatabaseVolumeFull, exp_alerts: [] }
 
+  - name: a volume has no space left for its database
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_database_used_bytes{network="shop",group="ledger",instance="a"}', values: "900x10" }
+      - { series: 'mosaik_database_space_bytes{network="shop",group="ledger",instance="a"}', values: "0x10" }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: MosaikDatabaseVolumeFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: ledger, instance: a, severity: warning }
+            exp_annotations:
+              summary: "Database ledger uses 100% of its disk space on a"
+              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove files outside `dataDir` from it, or delete rows."
+
   - name: a ticket of an hour is not renewed for a while, and a short one always is
     interval: 1m
     input_series:
