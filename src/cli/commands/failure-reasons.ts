@@ -34,11 +34,11 @@ export function countReasons(reasons: readonly string[]): ReasonCounts {
 /** @param isDryRun - whether the operator can still leave out the rejected jobs */
 export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts, isDryRun: boolean): readonly string[] {
   if (reasons.length === 0) return [];
-  // A reason is quoted as `--reason` needs it, and comes last because it may be long.
+  // The reason comes last because it may be long.
   const rows = reasons.map(({ reason, count, isRejection }) => [
     String(count),
     isRejection ? "yes" : "no",
-    shellWord(reason) ?? jsonText(reason),
+    quoted(reason),
   ]);
   const lines = [table([["JOBS", "REJECTED", "REASON"], ...rows])];
   if (unlisted > 0) lines.push(`and ${unlisted} with rarer reasons`);
@@ -48,6 +48,27 @@ export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts, isDry
     ...lines,
     `a \`Rejection\` had ended ${rejected} of them${isDryRun ? `: to skip those, pass ${options}` : ""}`,
   ];
+}
+
+/**
+ * @param unmatched - the values of `--reason` that no failed job has
+ * @param existing - the counts of all failed jobs
+ */
+export function unmatchedLines(unmatched: readonly string[], existing: ReasonCounts): readonly string[] {
+  if (unmatched.length === 0) return [];
+  if (existing.reasons.length === 0) return ["the queue has no failed jobs"];
+  const options = unmatched.map((reason) => `--reason ${quoted(reason)}`).join(" or ");
+  const hint = unmatched.some((reason) => reason.includes(",")) ? ": to pass several reasons, repeat the option" : "";
+  const listed = existing.reasons.map(({ reason }) => quoted(reason)).join(", ");
+  return [
+    `no failed job matches ${options}${hint}`,
+    `reasons of the failed jobs: ${listed}${existing.unlisted > 0 ? ", and rarer ones" : ""}`,
+  ];
+}
+
+/** Quotes a reason as `--reason` needs it. */
+function quoted(reason: string): string {
+  return shellWord(reason) ?? jsonText(reason);
 }
 
 function isRejection(reason: string): boolean {

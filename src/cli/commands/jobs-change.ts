@@ -3,7 +3,7 @@ import { CliFailure, EXIT, failureOf, oneLine } from "../../terminal/index.ts";
 import type { CliCall } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
-import { countReasons, reasonLines } from "./failure-reasons.ts";
+import { countReasons, reasonLines, unmatchedLines } from "./failure-reasons.ts";
 
 /** The changes that are in flight together. */
 const BATCH_SIZE = 256;
@@ -80,13 +80,24 @@ export function retryFailedJobs(
     const jobs = isDryRun ? selected : [...changed];
     const counts = countReasons(jobs.map(({ reason }) => reason));
     const skipped = failed.length - selected.length;
-    const fields = { changed: changed.size, isDryRun, matched: selected.length, skipped, ...counts };
+    const existing = countReasons(failed.map(({ reason }) => reason));
+    const unmatchedReasons = [...new Set(reasons)].filter((given) => !failed.some(({ reason }) => reason === given));
+    const fields = {
+      changed: changed.size,
+      isDryRun,
+      matched: selected.length,
+      skipped,
+      ...counts,
+      unmatchedReasons,
+      existingReasons: existing.reasons.map(({ reason }) => reason),
+    };
     if (failure !== undefined) throw interrupted(failure, "retry", selected.length, fields);
     const lines = [
       `${isDryRun ? "would retry" : "retried"} ${countOf("retry", jobs.length)}`,
       ...reasonLines(counts, isDryRun),
     ];
     if (skipped > 0) lines.push(`skipped ${countOf("retry", skipped)} that failed for a different reason`);
+    lines.push(...unmatchedLines(unmatchedReasons, existing));
     call.output.print(fields, lines.join("\n"));
   });
 }

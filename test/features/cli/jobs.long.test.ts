@@ -275,6 +275,8 @@ describe("mosaik jobs retry --failed", () => {
       ],
       unlisted: 0,
       rejected: 1,
+      unmatchedReasons: [],
+      existingReasons: ["error", "card declined"],
     });
     deepEqual(waitingIn(queue), []);
     equal((await mosaik(...args)).stdout, `retried 3 jobs\n${counted}\n`);
@@ -284,12 +286,22 @@ describe("mosaik jobs retry --failed", () => {
   it("retries only the jobs that have one of the reasons", async () => {
     const queue = await failedWith("chosen", ["declined", "error", "a,b", "a"]);
     const args = ["jobs", "retry", "shop/chosen", "--failed", "--reason"];
-    equal(
-      (await mosaik(...args, "eror")).stdout,
-      "retried 0 jobs\nskipped 4 jobs that failed for a different reason\n",
-    );
     const { changed, skipped } = await json(...args, "error", "--reason", "a,b");
     deepEqual([changed, skipped, waitingIn(queue)], [2, 2, ["error", "a,b"]]);
+  });
+
+  it("names a reason that matches no job, and lists those that exist", async () => {
+    await failedWith("mistyped", ["card declined", "error", "error"]);
+    const args = ["jobs", "retry", "shop/mistyped", "--failed", "--reason"];
+    const skipped = "retried 0 jobs\nskipped 3 jobs that failed for a different reason\n";
+    const existing = "reasons of the failed jobs: error, 'card declined'\n";
+    equal((await mosaik(...args, "eror")).stdout, `${skipped}no failed job matches --reason eror\n${existing}`);
+    equal(
+      (await mosaik(...args, "error,timeout")).stdout,
+      `${skipped}no failed job matches --reason error,timeout: to pass several reasons, repeat the option\n${existing}`,
+    );
+    const { changed, unmatchedReasons, existingReasons } = await json(...args, "error", "--reason", "eror");
+    deepEqual([changed, unmatchedReasons, existingReasons], [2, ["eror"], ["error", "card declined"]]);
   });
 
   it("prints at most 20 reasons, as text", async () => {
@@ -301,5 +313,8 @@ describe("mosaik jobs retry --failed", () => {
     match(stdout, /REASON\n(\d.*\n){20}and 12 with rarer reasons\na `Rejection` had ended 33 of them/);
     const { reasons, unlisted } = await json(...args);
     deepEqual([reasons.length, reasons[0].reason, unlisted], [20, odd, 12]);
+    const unmatched = (await mosaik(...args, "--reason", `${odd}!`)).stdout;
+    doesNotMatch(unmatched, /[^\P{C}\n]|^retried/mu);
+    match(unmatched, /^reasons of the failed jobs: ([^,]+, ){20}and rarer ones$/m);
   });
 });
