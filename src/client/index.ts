@@ -11,7 +11,7 @@ import { openClient } from "./client.ts";
 import type { GatewayClient, GatewayClientOptions } from "./types.ts";
 import { webEnv, webFetch } from "./web-platform.ts";
 
-export type { MapPage, ScanOptions, SetPage, Synced } from "../collections/index.ts";
+export type { Job, MapPage, ScanOptions, SetPage, Synced } from "../collections/index.ts";
 export { MosaikError, Rejection } from "../env/index.ts";
 export type {
   ClientLocks as RemoteLocks,

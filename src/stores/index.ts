@@ -11,4 +11,5 @@ export {
   type LogStore,
   type LogStoreEntry,
   logStorage,
+  type StorageFactory,
 } from "../storage/index.ts";

@@ -7,6 +7,7 @@
  * - `measure/`: calculating the registers from a firmware, a kernel and an initrd.
  * - `image/`: packing a service as a guest.
  */
+export type { Ticket, TicketValidator } from "../discovery/index.ts";
 export { buildImage, type ImageOptions } from "./image/index.ts";
 export type { MeasurementRule, Measurements } from "./measurements.ts";
 export {

@@ -8,7 +8,7 @@
  * - `jwt/`: JSON Web Tokens, their keys, and issuers that publish keys.
  * - `certificates/`: X.509 certificates and their chains.
  */
-export { TicketObjection } from "../discovery/index.ts";
+export { type Ticket, TicketObjection, type TicketValidator } from "../discovery/index.ts";
 export { certificateTicket, certificateValidator } from "./certificates/index.ts";
 export { issueJwt, type JwtKey, jwtTicket, jwtValidator } from "./jwt/index.ts";
 export { kubernetesTicket } from "./kubernetes-ticket.ts";
