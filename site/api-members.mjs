@@ -23,6 +23,16 @@ export function keepInheritedMembers(converter) {
   };
 }
 
+/** `excludeInternal` removes a member only after the types that it names have got their pages. */
+export function skipInternalMembers(converter) {
+  const shouldIgnore = converter.shouldIgnore.bind(converter);
+  converter.shouldIgnore = (symbol, ...rest) => symbol.declarations?.every(isInternal) || shouldIgnore(symbol, ...rest);
+}
+
+function isInternal(declaration) {
+  return TypeScript.getJSDocTags(declaration).some(({ tagName }) => tagName.text === "internal");
+}
+
 export function describeStandardMember(member) {
   const text = STANDARD_MEMBERS[member.inheritedFrom?.name];
   if (text !== undefined) (member.signatures?.[0] ?? member).comment = new Comment([{ kind: "text", text }]);

@@ -3,7 +3,13 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Application, Comment, Converter, OptionDefaults, ReflectionFlag, ReflectionKind, TypeScript } from "typedoc";
 import { MemberRouter } from "typedoc-plugin-markdown";
-import { describeStandardMember, keepInheritedMembers, linkAlternatives, listBorrowedMembers } from "./api-members.mjs";
+import {
+  describeStandardMember,
+  keepInheritedMembers,
+  linkAlternatives,
+  listBorrowedMembers,
+  skipInternalMembers,
+} from "./api-members.mjs";
 import { read } from "./pages.mjs";
 import { PAGES, ROOT } from "./paths.mjs";
 
@@ -32,7 +38,7 @@ export async function writeApi() {
   const entries = entryPoints();
   const app = await Application.bootstrapWithPlugins({
     plugin: ["typedoc-plugin-markdown", "typedoc-plugin-missing-exports"],
-    // A type such as `GroupTuning` is not exported, but users pass it.
+    // Public types are built from helper types, whose pages they link to. `checks/api.mjs` lists those.
     internalModule: "not-exported",
     entryPoints: [...entries.values()],
     tsconfig: join(ROOT, "tsconfig.build.json"),
@@ -60,6 +66,7 @@ export async function writeApi() {
     sanitizeComments: true,
   });
   keepInheritedMembers(app.converter);
+  skipInternalMembers(app.converter);
   app.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {
     const symbol = context.getSymbolFromReflection(reflection);
     const entry = [...entries].find(([, path]) => path === symbol?.declarations?.[0]?.fileName);

@@ -14,6 +14,17 @@ const FOLDERS = [
   ["variables", ts.SymbolFlags.Variable],
 ];
 
+/** The types that have a page but cannot be imported. Export a type that users pass or receive, instead of adding it here. */
+const NOT_EXPORTED = {
+  "compute a type from a state machine's handlers":
+    "Entries Given HandlerResult InputOf Invocation Invocations Received ReturnOf Synchronous Tagged",
+  "select the methods of a collection":
+    "Arities KindMethods METHODS MethodName OtherWrite ReadName Reads Table TrackedRead Write WriteName",
+  "are a part of an exported type": "ErrorLabels ExposedCollections Prefix RemotePeerId Watch",
+  "stand for a different library's type": "Done DrizzleSchema KnexConfig KnexFactory KnexInstance",
+  "belong to a private constructor": "ErrorInit",
+};
+
 function createProgram(paths) {
   const { options } = ts.getParsedCommandLineOfConfigFile(join(ROOT, "tsconfig.build.json"), {}, ts.sys);
   const files = paths.map((path) => resolve(ROOT, path));
@@ -103,6 +114,11 @@ test("the API page of a type shows all of its members", () => {
   deepEqual(missing, []);
 });
 
+test("only the listed helper types have a page without being exported", () => {
+  const names = [...site.keys()].flatMap((path) => /\/not-exported\/[\w-]+\/(\w+)\.html$/.exec(path)?.[1] ?? []);
+  deepEqual(names.sort(), Object.values(NOT_EXPORTED).join(" ").split(" ").sort());
+});
+
 test("the API pages have parameters, the comments of options, and whole sentences", () => {
   for (const [page, text] of [
     ["interfaces/Queue", "follow(list: ReplicatedList"],
@@ -113,8 +129,7 @@ test("the API pages have parameters, the comments of options, and whole sentence
     ["interfaces/Services", "the maximum number of running calls"],
     ["functions/defineService", "idempotent?"],
     ["type-aliases/Lifetime", "time to live"],
-    // A type that is not exported gets its page under the last entry point that names it.
-    ["sim/not-exported/type-aliases/GroupTuning", "electionTimeoutMs"],
+    ["type-aliases/GroupTuning", "electionTimeoutMs"],
     ["variables/UniqueId", "from(text: string)"],
     ["adapters/functions/bullBoardAdapter", "BullBoardOptions"],
     ["adapters/functions/fastifyRateLimitStore", "for @fastify/rate-limit: app.register"],
