@@ -22,8 +22,8 @@ import { PeerDialer } from "./peer-dialer.ts";
 import { HolePuncher } from "./punching/hole-puncher.ts";
 import type { PunchResult } from "./punching/lane.ts";
 import { MovableConnection } from "./punching/movable-connection.ts";
+import { RelayMonitor } from "./relay-monitor.ts";
 import { Routes } from "./routes.ts";
-import { SilentRelays } from "./silent-relays.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 import { UnresponsiveHosts } from "./unresponsive-hosts.ts";
@@ -102,7 +102,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #unreached: UnreachablePeers;
   readonly #routes: Routes;
   readonly #silentHosts: UnresponsiveHosts;
-  readonly #silentRelays: SilentRelays;
+  readonly #relayMonitor: RelayMonitor;
   #gate = OPEN_GATE;
   #advertised: readonly Address[] | undefined;
   #isListening = false;
@@ -126,7 +126,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#unreached = new UnreachablePeers(clock, problems, () => this.#routes.source?.relayLoss);
     const addressesOf = (peer: PeerId): readonly Address[] => this.#routes.source?.addressesOf(peer) ?? [];
     this.#silentHosts = new UnresponsiveHosts(options.env, options.transport, addressesOf);
-    this.#silentRelays = this.#makeSilentRelays();
+    this.#relayMonitor = this.#makeRelayMonitor();
     const isMovable = ({ relay, protocol }: Link): boolean =>
       relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
     this.#routes = new Routes({
@@ -135,7 +135,7 @@ class LinkEndpoint implements CountingEndpoint {
       movableLinks: () => [...this.links].filter(isMovable),
       watchedLinks: () => [...this.links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
       answersDirectly: (...target) => this.#dialer.probeDirectly(...target),
-      isSilent: (relay) => this.#silentRelays.has(relay),
+      isSilent: (relay) => this.#relayMonitor.has(relay),
       onDirect: (peer) => {
         this.#multiplexer.retireRelayed(peer);
         for (const handler of this.#handlers.values()) handler.onDirect?.(peer);
@@ -315,15 +315,15 @@ class LinkEndpoint implements CountingEndpoint {
     this.#handshakes.endAll(endpointClosed());
     this.#secrets.close();
     this.#routes.close();
-    this.#silentRelays.close();
+    this.#relayMonitor.close();
     this.#puncher.close();
     await Promise.all(this.#links.peers.map((peer) => this.#links.closeForShutdown(peer)));
     this.#silentHosts.close();
     await this.#options.transport.close();
   }
 
-  #makeSilentRelays(): SilentRelays {
-    return new SilentRelays({
+  #makeRelayMonitor(): RelayMonitor {
+    return new RelayMonitor({
       env: this.#options.env,
       links: this.links,
       relays: () => this.#routes.source?.connectedRelays ?? [],
@@ -376,7 +376,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#secrets.add(link, connection);
     this.#routes.onLink(link);
     this.#puncher.onLink(link, connection);
-    if (this.#routes.source?.hasRelays === true) this.#silentRelays.watch();
+    if (this.#routes.source?.hasRelays === true) this.#relayMonitor.watch();
     this.#refusals.onLinked(link.remoteId);
     this.#unreached.onLinked(link.remoteId);
     void link.closed.then(({ code }) => {

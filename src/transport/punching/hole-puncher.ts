@@ -6,7 +6,7 @@ import { PUNCHED_CARRIERS, SERVICE_CARRIER } from "../multiplexer/carrier-kinds.
 import type { Circuit, Connection, Protocol } from "../types.ts";
 import { Lane, type PunchingOptions, type PunchResult } from "./lane.ts";
 import { MovableConnection } from "./movable-connection.ts";
-import { PathWatch } from "./path-watch.ts";
+import { PathMonitor } from "./path-monitor.ts";
 
 /**
  * Connects to relayed peers directly, if a relay of both offers that. Groups, services and streams each have a lane
@@ -17,15 +17,15 @@ export class HolePuncher implements PunchEvents {
   /** The attempts that this node has started. */
   readonly results = new Map<PunchResult, number>();
   readonly #options: PunchingOptions;
-  readonly #watch: PathWatch;
+  readonly #pathMonitor: PathMonitor;
 
   constructor(options: PunchingOptions) {
     this.#options = options;
-    this.#watch = new PathWatch(options.env, () => this.#relays);
+    this.#pathMonitor = new PathMonitor(options.env, () => this.#relays);
     const onResult = (result: PunchResult): void => void this.results.set(result, (this.results.get(result) ?? 0) + 1);
     const shared = {
       ...options,
-      watch: this.#watch,
+      pathMonitor: this.#pathMonitor,
       onResult,
       connectionsWith: (peer: PeerId) => this.#connectionsWith(peer),
     };
@@ -44,7 +44,7 @@ export class HolePuncher implements PunchEvents {
     if (!(connection instanceof MovableConnection)) return;
     const lane = this.#laneOf(link.protocol);
     // The peer would have used a carrier that still works on its side.
-    if (!link.isInitiator && lane.carriers.has(link.remoteId)) this.#watch.doubt(link.remoteId);
+    if (!link.isInitiator && lane.carriers.has(link.remoteId)) this.#pathMonitor.doubt(link.remoteId);
     lane.add(link, connection);
   }
 
@@ -56,12 +56,12 @@ export class HolePuncher implements PunchEvents {
   }
 
   onDoubt(peer: PeerId): void {
-    this.#watch.doubt(peer);
+    this.#pathMonitor.doubt(peer);
   }
 
   onRelayLink({ punching }: ConnectedRelay, hasNewAddress: boolean): void {
-    for (const peer of hasNewAddress ? this.#watch.peers : []) {
-      this.#watch.doubt(peer);
+    for (const peer of hasNewAddress ? this.#pathMonitor.peers : []) {
+      this.#pathMonitor.doubt(peer);
       punching?.doubt(peer);
     }
     for (const lane of this.lanes) lane.planAttempts();

@@ -9,7 +9,7 @@ import { Carriers } from "../multiplexer/carriers.ts";
 import { setNewest } from "../routes.ts";
 import { type Circuit, type Connection, DialError, type Protocol, type Transport } from "../types.ts";
 import { MovableConnection } from "./movable-connection.ts";
-import type { PathWatch } from "./path-watch.ts";
+import type { PathMonitor } from "./path-monitor.ts";
 
 /** A stream of a punched carrier that continues a relayed connection. */
 const MOVE_PROTOCOL: Protocol = "mosaik/move/1";
@@ -40,7 +40,7 @@ export interface PunchingOptions {
 }
 
 interface LaneOptions extends PunchingOptions {
-  readonly watch: PathWatch;
+  readonly pathMonitor: PathMonitor;
   /** Those of all lanes, because a later release may sort protocols into lanes differently. */
   readonly connectionsWith: (peer: PeerId) => readonly MovableConnection[];
   readonly onResult: (result: PunchResult) => void;
@@ -102,9 +102,9 @@ export class Lane {
 
   /** Called by both sides with the link of a new punched carrier. */
   addCarrier(link: Link): void {
-    const { env, logger, watch } = this.#options;
+    const { env, logger, pathMonitor } = this.#options;
     const [id, upMs] = [link.remoteId, env.clock.monotonicMs()];
-    watch.add(this.carriers.add(link));
+    pathMonitor.add(this.carriers.add(link));
     logger.debug({ peer: UniqueId.short(id) }, "connected to a relayed peer directly");
     void link.closed.then(({ code }) => {
       const isGraceful = code === CLOSE.success || code === CLOSE.gracefulShutdown;

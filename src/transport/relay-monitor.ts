@@ -10,7 +10,7 @@ const CHECK_MS = 500;
  */
 const CHECKS = { probe: 1, probeOthers: 2, silent: 4 } as const;
 
-export interface SilentRelaysOptions {
+export interface RelayMonitorOptions {
   readonly env: Env;
   readonly links: ReadonlySet<Link>;
   readonly relays: () => readonly ConnectedRelay[];
@@ -30,8 +30,8 @@ export interface SilentRelaysOptions {
  *
  * Silence proves nothing, so it closes no link.
  */
-export class SilentRelays {
-  readonly #options: SilentRelaysOptions;
+export class RelayMonitor {
+  readonly #options: RelayMonitorOptions;
   readonly #receivedBytes = new WeakMap<Link, number>();
   /** The checks since the last byte, for the relays that carry a movable link. */
   #quietChecks = new Map<PeerId, number>();
@@ -42,7 +42,7 @@ export class SilentRelays {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(options: SilentRelaysOptions) {
+  constructor(options: RelayMonitorOptions) {
     this.#options = options;
   }
 

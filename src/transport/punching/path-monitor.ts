@@ -12,7 +12,7 @@ const CHECKS = { ping: 1, probeRelays: 2, unresponsive: 3 } as const;
 /** No carrier accepts a stream of this protocol, so the peer aborts it immediately. */
 const PING_PROTOCOL = "mosaik/ping/1";
 
-interface WatchedPath {
+interface MonitoredPath {
   sentBytes: number;
   receivedBytes: number;
   /** The checks since this side sent something that nothing has followed. */
@@ -30,10 +30,10 @@ interface WatchedPath {
  * Silence proves nothing, so only a doubted carrier is closed: its links would have ended with a circuit too. It counts
  * checks rather than time, so a process that was blocked does not blame its peer.
  */
-export class PathWatch {
+export class PathMonitor {
   readonly #env: Env;
   readonly #relays: () => readonly ConnectedRelay[];
-  readonly #paths = new Map<Carrier, WatchedPath>();
+  readonly #paths = new Map<Carrier, MonitoredPath>();
   #timer: Timer | undefined;
 
   constructor(env: Env, relays: () => readonly ConnectedRelay[]) {
@@ -77,7 +77,7 @@ export class PathWatch {
 }
 
 /** @returns the path's `quietChecks` */
-function check(carrier: Carrier, path: WatchedPath): number {
+function check(carrier: Carrier, path: MonitoredPath): number {
   const { link } = carrier;
   const awaitsAnswer = path.quietChecks > 0 || path.isDoubted || link.sentBytes > path.sentBytes;
   path.sentBytes = link.sentBytes;
@@ -91,7 +91,7 @@ function check(carrier: Carrier, path: WatchedPath): number {
 }
 
 /** @returns false if nothing has arrived since the last call */
-function recordAnswer({ link: { receivedBytes } }: Carrier, path: WatchedPath): boolean {
+function recordAnswer({ link: { receivedBytes } }: Carrier, path: MonitoredPath): boolean {
   if (receivedBytes === path.receivedBytes) return false;
   Object.assign(path, { receivedBytes, quietChecks: 0, isDoubted: false });
   return true;
