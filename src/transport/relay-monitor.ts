@@ -1,9 +1,9 @@
-import { alignedDelayMs, type Env, type Timer } from "../env/index.ts";
+import type { Env } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Link } from "../wire/index.ts";
 import type { ConnectedRelay } from "./endpoint-types.ts";
+import { SilenceDetector } from "./silence-detector.ts";
 
-const CHECK_MS = 500;
 /**
  * The checks without a byte after which the relay is probed, the other relays are probed, and the relay counts as
  * silent. Then they start again.
@@ -26,24 +26,21 @@ export interface RelayMonitorOptions {
  *
  * - Any byte from the relay or through it counts, because the answer to a probe may wait behind data on a slow network.
  * - Another relay must have answered meanwhile, because otherwise this node's own network may be down.
- * - It counts checks rather than time, so a process that was blocked does not blame its relay.
  *
  * Silence proves nothing, so it closes no link.
  */
 export class RelayMonitor {
   readonly #options: RelayMonitorOptions;
-  readonly #receivedBytes = new WeakMap<Link, number>();
-  /** The checks since the last byte, for the relays that carry a movable link. */
-  #quietChecks = new Map<PeerId, number>();
+  readonly #detector: SilenceDetector<PeerId>;
   /** The relays that the previous check heard. */
   #heardBefore: ReadonlySet<PeerId> = new Set();
   /** The `receivedBytes` of the link to a relay when it was found silent. */
   readonly #silentAtBytes = new WeakMap<Link, number>();
-  #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(options: RelayMonitorOptions) {
     this.#options = options;
+    this.#detector = new SilenceDetector(options.env, () => this.#check());
   }
 
   /** True until the relay responds again, or its link closes. */
@@ -55,29 +52,26 @@ export class RelayMonitor {
 
   /** Called with each new link in a network with relays, because it may be relayed, or lead to a second relay. */
   watch(): void {
-    const { env } = this.#options;
-    if (!this.#isClosed) this.#timer ??= env.after(alignedDelayMs(env.clock, CHECK_MS), () => this.#check());
+    if (!this.#isClosed) this.#detector.scheduleCheck();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#detector.cancelCheck();
   }
 
   #check(): void {
-    this.#timer = undefined;
     const relays = this.#options.relays();
-    const before = this.#quietChecks;
-    this.#quietChecks = new Map();
-    if (relays.length < 2) return;
+    if (relays.length < 2) return this.#detector.countCheck([]);
     const { heard, carrying } = this.#readLinks();
     const answers = ({ link }: ConnectedRelay): boolean =>
       heard.has(link.remoteId) || this.#heardBefore.has(link.remoteId);
-    for (const relay of relays) {
+    const inUse = relays.filter(({ link }) => carrying.has(link.remoteId));
+    const quiet = inUse.filter(({ link }) => !heard.has(link.remoteId));
+    this.#detector.countCheck(quiet.map(({ link }) => link.remoteId));
+    for (const relay of quiet) {
       const id = relay.link.remoteId;
-      if (!carrying.has(id)) continue;
-      const checks = heard.has(id) ? 0 : ((before.get(id) ?? 0) % CHECKS.silent) + 1;
-      this.#quietChecks.set(id, checks);
+      const checks = this.#detector.quietChecksOf(id) % CHECKS.silent || CHECKS.silent;
       if (checks === CHECKS.probe) relay.probe();
       if (checks === CHECKS.probeOthers) for (const other of relays) if (other !== relay) other.probe();
       if (checks < CHECKS.silent || !relays.some(answers)) continue;
@@ -85,7 +79,7 @@ export class RelayMonitor {
       this.#options.onSilent(id);
     }
     this.#heardBefore = heard;
-    if (this.#quietChecks.size > 0) this.watch();
+    if (inUse.length > 0) this.watch();
   }
 
   /**
@@ -95,8 +89,7 @@ export class RelayMonitor {
   #readLinks(): { heard: ReadonlySet<PeerId>; carrying: ReadonlySet<PeerId> } {
     const [heard, carrying] = [new Set<PeerId>(), new Set<PeerId>()];
     for (const link of this.#options.links) {
-      if (this.#receivedBytes.get(link) !== link.receivedBytes) heard.add(link.relay ?? link.remoteId);
-      this.#receivedBytes.set(link, link.receivedBytes);
+      if (this.#detector.pollLink(link)) heard.add(link.relay ?? link.remoteId);
       if (link.relay !== undefined && link.isOpen && this.#options.isMovable(link)) carrying.add(link.relay);
     }
     return { heard, carrying };

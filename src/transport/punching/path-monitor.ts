@@ -1,9 +1,9 @@
-import { alignedDelayMs, type Env, type Timer } from "../../env/index.ts";
+import type { Env } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { ConnectedRelay } from "../endpoint-types.ts";
 import type { Carrier } from "../multiplexer/carrier.ts";
+import { SilenceDetector } from "../silence-detector.ts";
 
-const CHECK_MS = 500;
 /**
  * The checks without an answer after which the peer is pinged, the relays are probed, and the path counts as
  * unresponsive.
@@ -14,9 +14,6 @@ const PING_PROTOCOL = "mosaik/ping/1";
 
 interface MonitoredPath {
   sentBytes: number;
-  receivedBytes: number;
-  /** The checks since this side sent something that nothing has followed. */
-  quietChecks: number;
   /** One side may have a new address, and nothing has arrived since. */
   isDoubted: boolean;
 }
@@ -27,17 +24,16 @@ interface MonitoredPath {
  * The peer's NAT silently drops the packets from a new address, whereas a relay resets the connection. So a carrier
  * that gets no answer makes this node probe its relays. If one then sees a new address, both ends doubt the path.
  *
- * Silence proves nothing, so only a doubted carrier is closed: its links would have ended with a circuit too. It counts
- * checks rather than time, so a process that was blocked does not blame its peer.
+ * Silence proves nothing, so only a doubted carrier is closed: its links would have ended with a circuit too.
  */
 export class PathMonitor {
-  readonly #env: Env;
+  /** Counts the checks since this side sent something that nothing has followed. */
+  readonly #detector: SilenceDetector<Carrier>;
   readonly #relays: () => readonly ConnectedRelay[];
   readonly #paths = new Map<Carrier, MonitoredPath>();
-  #timer: Timer | undefined;
 
   constructor(env: Env, relays: () => readonly ConnectedRelay[]) {
-    this.#env = env;
+    this.#detector = new SilenceDetector(env, () => this.#check());
     this.#relays = relays;
   }
 
@@ -46,53 +42,50 @@ export class PathMonitor {
   }
 
   add(carrier: Carrier): void {
-    const { sentBytes, receivedBytes, closed } = carrier.link;
-    this.#paths.set(carrier, { sentBytes, receivedBytes, quietChecks: 0, isDoubted: false });
-    void closed.then(() => {
+    const { link } = carrier;
+    this.#paths.set(carrier, { sentBytes: link.sentBytes, isDoubted: false });
+    // Earlier bytes answer nothing that is sent from now on.
+    this.#detector.pollLink(link);
+    void link.closed.then(() => {
       this.#paths.delete(carrier);
-      if (this.#paths.size > 0) return;
-      this.#timer?.cancel();
-      this.#timer = undefined;
+      this.#detector.reset(carrier);
+      if (this.#paths.size === 0) this.#detector.cancelCheck();
     });
-    this.#scheduleCheck();
+    this.#detector.scheduleCheck();
   }
 
   doubt(peer: PeerId): void {
     for (const [carrier, path] of this.#paths) {
       if (carrier.remoteId !== peer) continue;
-      recordAnswer(carrier, path);
+      if (this.#detector.pollLink(carrier.link)) this.#detector.reset(carrier);
       path.isDoubted = true;
-      if (path.quietChecks >= CHECKS.unresponsive) carrier.link.destroy();
+      if (this.#detector.quietChecksOf(carrier) >= CHECKS.unresponsive) carrier.link.destroy();
     }
   }
 
-  #scheduleCheck(): void {
-    this.#timer ??= this.#env.after(alignedDelayMs(this.#env.clock, CHECK_MS), () => {
-      this.#timer = undefined;
-      const checks = [...this.#paths].map(([carrier, path]) => check(carrier, path));
-      if (checks.includes(CHECKS.probeRelays)) for (const relay of this.#relays()) relay.probe();
-      this.#scheduleCheck();
-    });
+  #check(): void {
+    const quiet = [...this.#paths].filter(([carrier, path]) => this.#pollPath(carrier, path));
+    this.#detector.countCheck(quiet.map(([carrier]) => carrier));
+    let mustProbe = false;
+    for (const [carrier, { isDoubted }] of quiet) {
+      const checks = this.#detector.quietChecksOf(carrier);
+      if (checks === CHECKS.ping && carrier.hasRoom) carrier.open(PING_PROTOCOL);
+      mustProbe ||= checks === CHECKS.probeRelays;
+      if (checks < CHECKS.unresponsive) continue;
+      if (isDoubted) carrier.link.destroy();
+      else carrier.suspect();
+    }
+    if (mustProbe) for (const relay of this.#relays()) relay.probe();
+    this.#detector.scheduleCheck();
   }
-}
 
-/** @returns the path's `quietChecks` */
-function check(carrier: Carrier, path: MonitoredPath): number {
-  const { link } = carrier;
-  const awaitsAnswer = path.quietChecks > 0 || path.isDoubted || link.sentBytes > path.sentBytes;
-  path.sentBytes = link.sentBytes;
-  if (recordAnswer(carrier, path) || !awaitsAnswer) return 0;
-  path.quietChecks++;
-  if (path.quietChecks === CHECKS.ping && carrier.hasRoom) carrier.open(PING_PROTOCOL);
-  if (path.quietChecks < CHECKS.unresponsive) return path.quietChecks;
-  if (path.isDoubted) link.destroy();
-  else carrier.suspect();
-  return path.quietChecks;
-}
-
-/** @returns false if nothing has arrived since the last call */
-function recordAnswer({ link: { receivedBytes } }: Carrier, path: MonitoredPath): boolean {
-  if (receivedBytes === path.receivedBytes) return false;
-  Object.assign(path, { receivedBytes, quietChecks: 0, isDoubted: false });
-  return true;
+  /** @returns true if an answer is due, and nothing has arrived since the last check */
+  #pollPath(carrier: Carrier, path: MonitoredPath): boolean {
+    const { link } = carrier;
+    const hasSent = link.sentBytes > path.sentBytes;
+    path.sentBytes = link.sentBytes;
+    if (!this.#detector.pollLink(link)) return hasSent || path.isDoubted || this.#detector.quietChecksOf(carrier) > 0;
+    path.isDoubted = false;
+    return false;
+  }
 }
