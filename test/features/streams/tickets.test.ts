@@ -6,7 +6,7 @@ import { CLOSE } from "../../../src/wire/index.ts";
 import { inspected, underSeeds, Words } from "./scenario-kit.ts";
 import { guest, issuedBy, tokenFor } from "./tickets-kit.ts";
 
-// Tests tickets on whole nodes. W9 checks that renewing a ticket cancels the timer of the old one.
+// Tests tickets on whole nodes.
 
 const Closed = defineStream<string>("closed");
 const require = { ticket: issuedBy("us") };
@@ -65,7 +65,8 @@ class Stage {
 }
 
 describe("a ticket", () => {
-  it("W9: that is renewed keeps the link, at the producer and at the consumer", () =>
+  // A renewal must cancel the timer of the old ticket.
+  it("that is renewed keeps the link, at the producer and at the consumer", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       for (let renewals = 0; renewals < 3; renewals++) {
@@ -77,7 +78,7 @@ describe("a ticket", () => {
       ok(stage.uptimeMs > 1.9 * LASTS_MS);
     }));
 
-  it("W9: that is renewed in its last moment keeps the link", () =>
+  it("that is renewed in its last moment keeps the link", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       await simulation.sleep(LASTS_MS - stage.uptimeMs - 200);

@@ -20,13 +20,7 @@ import {
 } from "./scenario-kit.ts";
 import { guest, issuedBy } from "./tickets-kit.ts";
 
-// Tests the potential weak points of delivery. `weak-points-matching.test.ts` has those of matching.
-//
-// W1: Consumer queues are bounded.
-// W2, W10: Conditions never poll, and are re-evaluated whenever a peer joins, changes or leaves.
-// W3: Waiting `send` calls resume in order whenever the producer comes online, unless aborted.
-// W4: A queue of size one accepts one value per tick.
-// W5: A blocked consumer can be disconnected immediately. Unsent bytes are dropped after `closeTimeoutMs`.
+// Tests that the queues of a stream are bounded, and that waiting calls and conditions resume without polling.
 
 /** More values than queues and links can hold together. */
 const FLOOD = Array.from({ length: 300 }, (_, i) => `${i} ${"x".repeat(16 * 1_024)}`);
@@ -49,8 +43,8 @@ async function connect(sim: Sim, lagging: Lagging): Promise<Pair> {
 
 const queuedAt = ({ consumers: [one] }: Producer<string>): number => one?.queued ?? 0;
 
-describe("W1, an unbounded queue: a consumer that does not read", () => {
-  it("W1: holds up a producer that waits, and then gets all", () =>
+describe("a consumer that does not read", () => {
+  it("holds up a producer that waits, and then gets all", () =>
     simulate(async (sim) => {
       const { producer, consumer } = await connect(sim, "wait");
       const sending = producer.sendMany(FLOOD);
@@ -62,7 +56,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
       await sending;
     }, SEEDS));
 
-  it("W1: misses the oldest values if the producer drops them, and learns how many", () =>
+  it("misses the oldest values if the producer drops them, and learns how many", () =>
     simulate(async (sim) => {
       const { producer, consumer } = await connect(sim, "drop-oldest");
       for (const word of FLOOD) {
@@ -81,7 +75,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
       equal(missed + messages.length, FLOOD.length);
     }, SEEDS));
 
-  it("W1: is disconnected if the producer is set to, gets the reason after its queued values, and reconnects", () =>
+  it("is disconnected if the producer is set to, gets the reason after its queued values, and reconnects", () =>
     simulate(async (sim) => {
       const { b, producer, consumer } = await connect(sim, "disconnect");
       let sent = 0;
@@ -100,8 +94,8 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
     }, SEEDS));
 });
 
-describe("W2, conditions that poll", () => {
-  it("W2: a wait notices an admitted link, although no entry changed", () =>
+describe("without polling", () => {
+  it("a wait notices an admitted link, although no entry changed", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       let open: () => void = () => {};
@@ -125,7 +119,7 @@ describe("W2, conditions that poll", () => {
       await within(10, simulation, Promise.all(waits));
     }));
 
-  it("W2: a wait evaluates its condition only when a peer changes", () =>
+  it("a wait evaluates its condition only when a peer changes", () =>
     simulate(async (sim) => {
       const { a, producer, consumer } = await connect(sim, "wait");
       let looks = 0;
@@ -149,8 +143,8 @@ describe("W2, conditions that poll", () => {
     }, SEEDS));
 });
 
-describe("W3, a `send` that is never resumed", () => {
-  it("W3: resumes in order whenever it comes online; an aborted call rejects with its reason, and is not sent", () =>
+describe("a `send` that waits for its producer", () => {
+  it("resumes in order whenever it comes online; an aborted call rejects with its reason, and is not sent", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words);
@@ -172,9 +166,9 @@ describe("W3, a `send` that is never resumed", () => {
     }, SEEDS));
 });
 
-describe("W4, a queue of one that is always full", () => {
+describe("a queue of size one", () => {
   for (const lagging of ["wait", "disconnect", "drop-oldest", "drop-newest"] as const) {
-    it(`W4: takes one value a turn, by \`send\` and by \`trySend\`, with \`${lagging}\``, () =>
+    it(`takes one value a turn, by \`send\` and by \`trySend\`, with \`${lagging}\``, () =>
       simulate(async (sim) => {
         const { network } = await sim.node("a");
         const producer = network.streams.produce(Words, { maxQueued: 1, lagging });
@@ -191,8 +185,8 @@ describe("W4, a queue of one that is always full", () => {
   }
 });
 
-describe("W5, a sender that is blocked", () => {
-  it("W5: is disconnected as too slow immediately, although nothing can be written to it; the others continue", () =>
+describe("a blocked consumer", () => {
+  it("is disconnected as too slow immediately, although nothing can be written to it; the others continue", () =>
     simulate(async (sim) => {
       const { a, b, producer, consumer } = await connect(sim, "disconnect");
       const near = (await sim.node("c")).network.streams.consume(Words);
@@ -221,8 +215,8 @@ describe("W5, a sender that is blocked", () => {
     }, SEEDS));
 });
 
-describe("W10, a condition that goes stale", () => {
-  it("W10: is looked at when a peer joins, changes, and leaves", () =>
+describe("a condition", () => {
+  it("is evaluated when a peer joins, changes, and leaves", () =>
     simulate(async (sim) => {
       const producer = (await sim.node("p")).network.streams.produce(Words, {
         onlineWhen: { tags: "good", minimumOf: 2 },
