@@ -194,7 +194,7 @@ story("nodes punch only once their relay offers it", async (sim) => {
 });
 
 for (const moved of ["ada", "bob"] as const) {
-  story(`punched links return quickly after ${moved}'s router gets a new address`, async (sim) => {
+  story(`punched links return within four seconds after ${moved}'s router gets a new address`, async (sim) => {
     const { relay, when, ...nodes } = await startHomes(sim);
     const { ada, bob } = nodes;
     const groups = [ada, bob].map((node) => joinCounter(node, 2));
