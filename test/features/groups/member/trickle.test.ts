@@ -5,6 +5,7 @@ import { defineMap } from "../../../../src/index.ts";
 import { FileDisk } from "../../../sim/disks/file-disk.ts";
 import { type Counters, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { three } from "../../collections/members.ts";
+import { asleep } from "../hibernation-kit.ts";
 import { alarms } from "../timers-kit.ts";
 import { NAMES, timersOf, trickle, type Workload, WRITES } from "./trickle-kit.ts";
 
@@ -194,17 +195,23 @@ scenario("under a trickle, an observer stores entries within a few ticks", async
   }
 });
 
-scenario("a sole member does not count its sleep as time that its disk took", async (nodes) => {
-  const disk = new FileDisk(nodes.world.random.fork("disk"));
-  const [group] = (await nodes.join(["ada"], { expect: 1 }, { disk })) as [Counters];
-  await group.execute({ add: 1 });
-  // The duties run at whole seconds, and the member does not hibernate yet.
-  await nodes.sleep(2_950 - (nodes.nowMs() % 1_000));
-  disk.stick();
-  const call = group.execute({ add: 1 });
-  const isStuck = (): boolean => /^mosaik_group_storage_stuck\{.*\} 1$/m.test(nodes.network("ada").metrics());
-  const tookMs = await msOf(nodes, nodes.until(isStuck));
-  disk.unstick();
-  await call;
-  ok(tookMs >= 2_800 && tookMs <= 3_100, `${tookMs} ms`);
-});
+// The stall starts just before the duties run, which is at whole seconds.
+for (const [rest, stallAtMs, hibernatingGroups] of [
+  ["sleep", 2_950, 0],
+  ["hibernation", 24_950, 1],
+] as const) {
+  scenario(`a sole member does not count its ${rest} as time that its disk took`, async (nodes) => {
+    const disk = new FileDisk(nodes.world.random.fork("disk"));
+    const [group] = (await nodes.join(["ada"], { expect: 1 }, { disk })) as [Counters];
+    await group.execute({ add: 1 });
+    await nodes.sleep(stallAtMs - (nodes.nowMs() % 1_000));
+    equal(asleep(nodes, "ada"), hibernatingGroups);
+    disk.stick();
+    const call = group.execute({ add: 1 });
+    const isStuck = (): boolean => /^mosaik_group_storage_stuck\{.*\} 1$/m.test(nodes.network("ada").metrics());
+    const tookMs = await msOf(nodes, nodes.until(isStuck));
+    disk.unstick();
+    await call;
+    ok(tookMs >= 2_800 && tookMs <= 3_100, `${tookMs} ms`);
+  });
+}
