@@ -1,0 +1,3 @@
+import { describeZoneProperties } from "../../../test/support/groups/zone-properties.ts";
+
+describeZoneProperties({ runs: 200, swapsAbove: 50 });
