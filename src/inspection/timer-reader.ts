@@ -1,16 +1,13 @@
-import { type Env, whenAborted } from "../env/index.ts";
+import type { Env } from "../env/index.ts";
 import type { TimerList } from "../groups/index.ts";
 import type { Secret, UniqueId } from "../identity/index.ts";
+import { AGAIN_MS, ANSWER_MS, askMember } from "./ask-member.ts";
 import { finalFailureOf, membersIn, ReadError } from "./collection-reader.ts";
 import { REFUSAL, type TimersRequest } from "./frames.ts";
 import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
 import type { ReceivedReport, Surveyor } from "./survey.ts";
 
-/** The time allowed for a response. A member gives up after 2 s, and may throttle the request first. */
-const ANSWER_MS = 3_000;
-/** The pause before a read with a timeout asks the members again. */
-const AGAIN_MS = 200;
 const TOO_OLD = "runs a version before 0.11.0, which cannot list timers: upgrade it";
 
 type Request = Omit<TimersRequest, "group" | "proof">;
@@ -70,25 +67,15 @@ export class TimerReader {
 
   /** @returns an error if a different member may answer */
   async #askMember(id: string, request: Request, ms: number, signal: AbortSignal): Promise<TimerList | VisitError> {
-    const visit = this.#surveyor.visitOf(id);
-    if (visit === undefined) return new VisitError("silent", "does not answer any more");
-    let isLate = false;
-    const timer = this.#env.after(ms, () => {
-      isLate = true;
-      visit.destroy();
-    });
-    const endListening = whenAborted(signal, () => visit.destroy());
     try {
-      return await visit.listTimers({ ...request, group: this.#group }, this.#secret);
+      return await askMember(this.#env, this.#surveyor.visitOf(id), ms, signal, (visit) =>
+        visit.listTimers({ ...request, group: this.#group }, this.#secret),
+      );
     } catch (error) {
-      signal.throwIfAborted();
       if (!(error instanceof VisitError)) throw error;
       const final = finalFailureOf(error);
       if (final !== undefined) throw new ReadError(final, error.message);
-      return isLate ? new VisitError("silent", "did not answer in time", error) : error;
-    } finally {
-      timer.cancel();
-      endListening();
+      return error;
     }
   }
 }
