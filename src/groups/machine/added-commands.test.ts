@@ -1,9 +1,10 @@
 import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter } from "../../wire/index.ts";
-import { tagOf } from "./added-commands.ts";
+import { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { nameToAgreeOn, tagOf } from "./added-commands.ts";
 import { defineClassMachine } from "./class-machine.ts";
-import { runtimeOf } from "./runtime.ts";
+import { defineMachine } from "./define.ts";
+import { type MachineRuntime, runtimeOf } from "./runtime.ts";
 
 const define = (addedCommands: unknown) =>
   defineClassMachine("line", () => ({ apply: (_command: unknown) => 0, query: () => 0 }), {
@@ -21,6 +22,32 @@ test("a listed name in a place where the group would miss it is rejected", () =>
   for (const command of [{ action: "leave", id: 1 }, ["leave", 1]])
     throws(() => writeCommand(new ByteWriter(), command), /cannot recognize this command/);
   writeCommand(new ByteWriter(), { type: "join", name: "leave" });
+});
+
+/** The name that the sender finds, after checking that the leader finds the same one in the command's bytes. */
+function nameOnBothSides(runtime: MachineRuntime, command: unknown): string | undefined {
+  const writer = new ByteWriter();
+  runtime.writeCommand(writer, command);
+  const decoded = runtime.readCommand(new ByteReader(writer.view()), writer.length);
+  const name = nameToAgreeOn(runtime, command);
+  equal(nameToAgreeOn(runtime, decoded.value, decoded.name), name);
+  return name;
+}
+
+test("the group agrees only on the listed commands of a class", () => {
+  const runtime = runtimeOf(define(["leave"]));
+  for (const command of ["leave", { type: "leave", id: 1 }, { leave: 1 }])
+    equal(nameOnBothSides(runtime, command), "leave");
+  for (const command of ["join", { type: "join" }, 7]) equal(nameOnBothSides(runtime, command), undefined);
+  equal(nameOnBothSides(runtimeOf(define([])), "leave"), undefined);
+});
+
+test("the group agrees on every command of a `defineMachine`", () => {
+  const runtime = runtimeOf(defineMachine("line", { state: () => ({}), commands: { leave: () => 0, type: () => 0 } }));
+  equal(nameOnBothSides(runtime, "leave"), "leave");
+  equal(nameOnBothSides(runtime, { leave: 1, type: undefined }), "leave");
+  equal(nameOnBothSides(runtime, { type: "leave" }), "type");
+  throws(() => nameToAgreeOn(runtime, "join"), { code: "bad-option" });
 });
 
 test("an invalid list is rejected", () => {

@@ -53,11 +53,18 @@ export function checkTagged(added: readonly string[], command: unknown): void {
 }
 
 /**
- * The name of a class's command, if it is one of this build's `addedCommands`. The group need not agree on the others.
+ * The name on which the group must agree before its log may hold this command. Undefined for a class's command that is
+ * not in this build's `addedCommands`. This is not a method, because a runtime from an older copy of the package would
+ * lack it.
+ *
+ * @param value - as passed to `execute`, or the `value` of a decoded command
+ * @param decodedName - the `name` of a decoded command
+ * @throws as `MachineRuntime.commandName`
  */
-export function addedNameOf({ commandNames }: MachineRuntime, command: unknown): string | undefined {
-  const name = tagOf(command);
-  return name !== undefined && commandNames.includes(name) ? name : undefined;
+export function nameToAgreeOn(runtime: MachineRuntime, value: unknown, decodedName?: string): string | undefined {
+  if (runtime.namesOnlyAdded !== true) return decodedName ?? runtime.commandName(value);
+  const name = tagOf(value);
+  return name !== undefined && runtime.commandNames.includes(name) ? name : undefined;
 }
 
 /**
