@@ -13,7 +13,7 @@ import type * as mosaik from "mosaik";
 import {
   type ClassMachine, command, defineCache, defineCell, defineClassMachine, defineList, defineLocks, defineMachine, defineMap, defineOnce,
   definePriorityQueue, defineQueue, defineService, defineSet, defineStream, defineTopic, deliverJobs, emit, MosaikError, Network,
-  type StateMachine, setTimer,
+  setTimer,
 } from "mosaik";
 import { connect } from "mosaik/client";
 import { closeServer, handler } from "mosaik/http";
