@@ -1,4 +1,5 @@
 import { deepEqual, equal, notEqual, ok, throws } from "node:assert/strict";
+import { isUtf8 } from "node:buffer";
 import { describe, it } from "node:test";
 import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
@@ -190,5 +191,32 @@ describe("short texts", () => {
         equal(new ByteReader(bytes).latin1(1_000), Buffer.from(text).toString("latin1"));
       }),
     );
+  });
+});
+
+describe("ByteReader.utf8", () => {
+  it("accepts exactly what Node's validator accepts", () => {
+    // The bytes at which the rules of UTF-8 change, whole characters, and a valid replacement character.
+    const edges = [
+      0, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5, 0xff,
+    ];
+    const piece = fc.oneof(
+      fc.constantFrom(...edges).map((byte) => Buffer.of(byte)),
+      fc.oneof(codePoint, fc.constantFrom("\ufffd", "\ufeff", "x".repeat(70))).map((text) => Buffer.from(text)),
+    );
+    const check = (bytes: Buffer): void => {
+      // A continuation byte follows, which must not complete a truncated character.
+      const read = (): string => new ByteReader(Uint8Array.of(...bytes, 0x80)).utf8(bytes.length);
+      if (isUtf8(bytes)) deepEqual(Buffer.from(read()), bytes);
+      else throws(read, DecodeError);
+    };
+    fc.assert(
+      fc.property(fc.array(piece, { maxLength: 5 }), (pieces) => check(Buffer.concat(pieces))),
+      { numRuns: 2_000 },
+    );
+    for (const first of edges) {
+      for (const second of edges)
+        for (const rest of [[], [0x80], [0x80, 0xbf]]) check(Buffer.of(first, second, ...rest));
+    }
   });
 });
