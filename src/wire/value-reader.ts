@@ -61,7 +61,21 @@ export function readNamed(reader: ByteReader): { readonly name: string; readonly
   }
 }
 
-/** The estimated memory of the value that was read last, in bytes. See `MEMORY` for what is counted. */
+/** Reads the rest of `[name, input]` after the caller has skipped the name. The limits are those of the whole array. */
+export function readNamedInput(reader: ByteReader): unknown {
+  // An integer of one byte cannot reach a limit, and counting would take longer than reading it.
+  if (reader.peek() < 0x80) return reader.u8();
+  try {
+    parts.begin(reader).countItems(2, 0, MEMORY.array + 2 * MEMORY.place);
+    return parts.item(1);
+  } catch (cause) {
+    throw refusalOf(cause);
+  } finally {
+    parts.end();
+  }
+}
+
+/** The estimated memory of the value that `readValue` has just read, in bytes. See `MEMORY` for what is counted. */
 export function memoryOfLastValue(): number {
   return parts.memory;
 }

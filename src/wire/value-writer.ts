@@ -46,6 +46,21 @@ export function writeValue(writer: ByteWriter, value: unknown, name = "value"): 
   }
 }
 
+/** Writes `[name, input]` like `writeValue`, but without allocating the array. An undefined input is left out. */
+export function writeNamed(writer: ByteWriter, name: string, input: unknown): void {
+  const { length, valueFormSeen } = writer;
+  const parts = takeIdle();
+  try {
+    parts.begin(writer).named(name, input);
+  } catch (cause) {
+    writer.truncate(length).valueFormSeen = valueFormSeen;
+    throw refusalOf(cause, [name, input], "value");
+  } finally {
+    parts.end();
+    idle = parts;
+  }
+}
+
 /** Checks out the shared writer, because a getter in the value may write another value in the meantime. */
 function takeIdle(): ValueWriter {
   const parts = idle ?? new ValueWriter(NO_BYTES);
@@ -86,6 +101,14 @@ class ValueWriter extends ValueBudget<ByteWriter> {
       default:
         throw new RefusedValue(`is ${describe(value)}`);
     }
+  }
+
+  named(name: string, input: unknown): void {
+    const count = input === undefined ? 1 : 2;
+    this.countItems(count, 0, MEMORY.array + count * MEMORY.place);
+    this.bytes.u8(ARRAY.token + count);
+    this.#writeText(name);
+    if (input !== undefined) this.#writeItem(input, 0, "[1]");
   }
 
   #writeNumber(value: number): void {
@@ -240,7 +263,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     }
   }
 
-  /** Writes a key, a value or an item of a map or a set. */
+  /** Writes a part of a container. `step` is its location in error messages. */
   #writeItem(item: unknown, depth: number, step: string): void {
     try {
       this.value(item, depth + 1);
