@@ -40,6 +40,7 @@ const TERMS = {
   "guides/workflows": "emit, side effect, timer, domain event, saga, durable execution",
   "guides/sharding": "shard, sharding, multi-tenant, scale out",
   "guides/jobs": "queue, job queue, task queue, work queue, message queue, background job, sqs, rabbitmq",
+  "guides/jobs#workers": "worker crash, worker dies, stalled job",
   "guides/jobs#retries-and-hooks": "retry, backoff, exponential backoff",
   "guides/jobs#options-of-a-job":
     "delay, delayed job, added twice, duplicate job, job priority, debounce, deduplication",
