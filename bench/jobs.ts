@@ -1,4 +1,4 @@
-/** Compares job queues with BullMQ, in memory and on disk. */
+/** Compares job queues with BullMQ or a different build, in memory and on disk. */
 import { type Case, isChosen, measure, type Plan, type Row, warmUpMs } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { backlog } from "./job-backlog.ts";
@@ -90,42 +90,46 @@ const CASES: readonly JobCase[] = [
 export async function* jobs(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
   for (const persistence of ["memory", "disk"] as const) yield* compare(plan, hosts, persistence);
-  if (isChosen(plan, "backlog", plan.peers === undefined)) yield* backlog(plan, hosts);
+  if (isChosen(plan, "backlog", plan.peers === undefined && plan.otherBuild === undefined)) yield* backlog(plan, hosts);
 }
 
 async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence): AsyncGenerator<Row> {
   const suffix = persistence === "disk" ? "-durable" : "";
   const cases = CASES.filter(({ name }) => isChosen(plan, name + suffix));
   if (cases.length === 0) return;
-  const bullmq = await ifAvailable(plan, BULLMQ, () => startBullmq(hosts, persistence, KEPT_JOBS));
-  if (bullmq === undefined) return;
+  const { otherBuild } = plan;
+  const peer =
+    otherBuild === undefined
+      ? await ifAvailable(plan, BULLMQ, () => startBullmq(hosts, persistence, KEPT_JOBS))
+      : await startJobGroup(otherBuild.hosts, persistence, MAX_BYTES);
+  if (peer === undefined) return;
   let group: JobSide | undefined;
   try {
     group = await startJobGroup(hosts, persistence, MAX_BYTES);
-    for (const side of [group, bullmq]) await warmUp(side, plan);
+    for (const side of [group, peer]) await warmUp(side, plan);
     const sampleMs = plan.isQuick ? 100 : SAMPLE_MS;
     for (const one of cases) {
-      const [floor, goal] = one.ratios?.[persistence] ?? [];
+      const [floor, goal] = (otherBuild === undefined ? one.ratios?.[persistence] : undefined) ?? [];
       const what: Case = {
         bench: "jobs",
         case: one.name + suffix,
         metric: one.metric,
         unit: one.unit,
         better: one.unit === "us" ? "lower" : "higher",
-        peerName: bullmq.processes.name,
+        peerName: otherBuild?.name ?? peer.processes.name,
         layout: "processes",
         target: floor === undefined ? undefined : { ratio: floor },
         goal,
-        meters: { ours: group.meter, peer: bullmq.meter },
+        meters: { ours: group.meter, peer: peer.meter },
         ours: await samplerOf(group, one, sampleMs),
-        peer: await samplerOf(bullmq, one, sampleMs),
+        peer: await samplerOf(peer, one, sampleMs),
       };
       yield await measure(what, plan.repeats);
     }
   } finally {
-    await bullmq.processes.close();
+    await peer.processes.close();
     await group?.processes.close();
-    await hosts.stop();
+    await Promise.all([hosts.stop(), otherBuild?.hosts.stop()]);
   }
 }
 

@@ -94,7 +94,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["busy-burst", { run: busyBurst, peers: [], takesBuild: true }],
   ["gateway", { run: gateway, peers: [MEMBER, REDIS_REPLICATED, ETCD, OBSERVER], takesBuild: true }],
   ["web-app", { run: webApp, peers: [], takesBuild: true }],
-  ["jobs", { run: jobs, peers: [BULLMQ] }],
+  ["jobs", { run: jobs, peers: [BULLMQ], takesBuild: true }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
   ["discovery", { run: discovery, peers: [], takesBuild: true }],
   ["idle", { run: idle, peers: [ETCD], takesBuild: true }],
