@@ -60,8 +60,8 @@ function withLinksToApi(markdown) {
 
 function pageOf(path) {
   if (path.endsWith(".md") || IMAGE.test(path)) return path;
-  // VitePress would drop `.html` from a link.
-  return `${path.replace(/\.html$/, "-html")}.md`;
+  // VitePress would drop `.html` from a link, and ignore a hidden folder such as `.github`.
+  return `${path.replace(/\.html$/, "-html").replace(/^\./, "")}.md`;
 }
 
 function markdownOf(path) {
