@@ -93,8 +93,10 @@ async function compare(plan: Plan, workload: Workload, warmth: Warmth, ours: Sid
   const counts = loneCounts(plan, warmth);
   const lone = (countMax: number) => ({ inFlight, durationMs: UNTIMED_MS, countMax });
   // This also opens PostgreSQL's connections, and prepares its statements on each.
-  const warmUp = isLone ? lone(counts.warmUp) : { inFlight, durationMs: warmUpMs(plan) / 2 };
-  for (const { client } of [ours, peer]) await client.call("rate", operation, warmUp);
+  const warmUp = isLone ? lone(Math.min(counts.warmUp, counts.sample)) : { inFlight, durationMs: warmUpMs(plan) / 2 };
+  // Lone calls alternate as their samples do. A side that was idle during the other one's whole warm-up was a quarter slower.
+  for (let round = 0; round < (isLone ? counts.warmUp / counts.sample : 1); round++)
+    for (const { client } of [ours, peer]) await client.call("rate", operation, warmUp);
   const shape = isLone ? lone(counts.sample) : { inFlight, durationMs: plan.isQuick ? 300 : 1_500 };
   const hasTarget = target !== undefined && warmth === "warm" && plan.otherBuild === undefined;
   const what: Case = {
