@@ -10,7 +10,7 @@
 import type { Clock } from "../../env/index.ts";
 import type { ReadOutcome } from "../file/messages.ts";
 import type { OpenCall } from "../open-calls.ts";
-import type { FileClient, FileRead } from "./file-client.ts";
+import type { FileClient, FileRead, StartedRead } from "./file-client.ts";
 
 /**
  * A read runs early only if this many in a row have overlapped neither another read nor a write. Concurrent reads share
@@ -49,19 +49,20 @@ export class EarlyReads {
   /**
    * Waits until the file is recent enough for a strong read, and may run the read once meanwhile.
    *
+   * @param readOf - called only for a lone read, so that concurrent ones cost no more
    * @returns undefined if the caller must run the read now
    */
-  async confirm(call: OpenCall, read: FileRead): Promise<ReadOutcome | undefined> {
-    const { clock, file, revision, catchUp } = this.#options;
-    const [before, startMs] = [revision(), clock.monotonicMs()];
-    this.#loneReads = this.#confirming === 0 ? this.#loneReads + 1 : 0;
-    const mayStart = before !== undefined && this.#loneReads >= LONE_READS_MIN && this.#quick.has(read.sql);
-    const early = mayStart ? file.startRead({ ...read, maxSteps: Math.min(read.maxSteps, STEPS_MAX) }) : undefined;
+  async confirm(call: OpenCall, readOf: () => FileRead): Promise<ReadOutcome | undefined> {
+    const { clock, revision, catchUp } = this.#options;
+    const before = this.#confirming === 0 ? revision() : undefined;
+    const startMs = before === undefined ? 0 : clock.monotonicMs();
+    this.#loneReads = before === undefined ? 0 : this.#loneReads + 1;
+    const early = this.#loneReads >= LONE_READS_MIN ? this.#startIfQuick(readOf()) : undefined;
     let isCurrent = false;
     this.#confirming++;
     try {
       await catchUp(call);
-      isCurrent = revision() === before && clock.monotonicMs() - startMs <= AGE_MS_MAX;
+      isCurrent = before !== undefined && revision() === before && clock.monotonicMs() - startMs <= AGE_MS_MAX;
     } finally {
       this.#confirming--;
       if (!isCurrent) this.#loneReads = 0;
@@ -81,5 +82,10 @@ export class EarlyReads {
     if (!isQuick) this.#quick.delete(sql);
     else if (sql.length <= REMEMBERED_MAX.length) this.#quick.add(sql);
     if (this.#quick.size > REMEMBERED_MAX.statements) this.#quick.delete(this.#quick.values().next().value as string);
+  }
+
+  #startIfQuick(read: FileRead): StartedRead | undefined {
+    if (!this.#quick.has(read.sql)) return undefined;
+    return this.#options.file.startRead({ ...read, maxSteps: Math.min(read.maxSteps, STEPS_MAX) });
   }
 }
