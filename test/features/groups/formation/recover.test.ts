@@ -306,7 +306,7 @@ play(
 );
 
 play("a forced recovery from an older log leaves the newer log in place, as a `rival`", async (cast, nodes) => {
-  expectErrors(nodes, RIVAL);
+  expectErrors(nodes, RIVAL, RIVAL);
   const { ada } = await five(cast);
   cast.kill("eve");
   await nodes.within(20_000, ada.execute({ add: 10 }));
