@@ -1,4 +1,4 @@
-import type { DirectoryChange, PeerDirectory, PeerEntry } from "../../../../src/discovery/index.ts";
+import type { DirectoryChange, Peer, PeerDirectory, PeerEntry } from "../../../../src/discovery/index.ts";
 import {
   type Env,
   type Logger,
@@ -183,6 +183,8 @@ export class Crowd {
     const directory: Partial<PeerDirectory> = {
       selfId: node.id,
       get: (id) => this.#entries.get(id),
+      // Groups only count them.
+      peers: () => [...this.#entries.keys()].filter((id) => id !== node.id).map((id) => ({ id }) as Peer),
       inGroup: (group) => others(group).sort((a, b) => (a.id < b.id ? -1 : 1)),
       onChange: (listener) => {
         listeners.add(listener);
