@@ -2,7 +2,7 @@ import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { commandTracer } from "../../tracing/index.ts";
 import { ByteWriter } from "../../wire/index.ts";
-import { CallPack, type PackedCallers } from "../driver/call-pack.ts";
+import { CallPack, type PackedCallers } from "../calls/call-pack.ts";
 import type { GroupMember } from "../member/group-member.ts";
 
 /**

@@ -10,7 +10,7 @@ import {
   whenAborted,
   withAnySignal,
 } from "../../env/index.ts";
-import type { MemberOptions } from "../driver/member-context.ts";
+import type { MemberOptions } from "../context/member-context.ts";
 import { watchUse } from "./detect-signal-use.ts";
 import type { Group } from "./types.ts";
 

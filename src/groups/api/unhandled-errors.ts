@@ -1,5 +1,5 @@
 import { allowUnhandled, isClosedOrAborted, MosaikError, type Wait } from "../../env/index.ts";
-import type { MayStayUnhandled } from "../driver/pending-call.ts";
+import type { MayStayUnhandled } from "../calls/pending-call.ts";
 
 /**
  * Decides which errors may go unhandled if the application does not await a call (see `allowUnhandled`): those caused

@@ -1,5 +1,5 @@
+import type { MemberContext } from "../context/member-context.ts";
 import type { EventLoopWatch } from "../driver/event-loop-watch.ts";
-import type { MemberContext } from "../driver/member-context.ts";
 import type { MemberPart, MemberView } from "../raft-node/member-view.ts";
 
 type Context = Pick<MemberContext, "env" | "logger" | "name" | "timing">;

@@ -3,8 +3,8 @@ import { DEPLOY_QUIET_MS, type GroupState, isError, type MosaikError, mosaikErro
 import type { PeerId } from "../../identity/index.ts";
 import type { CustomStoreCalls } from "../../storage/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
-import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
-import type { NoLeaderReason } from "../driver/proposer-errors.ts";
+import type { NoLeaderReason } from "../calls/proposer-errors.ts";
+import type { MemberContext, MemberOptions } from "../context/member-context.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberView } from "../raft-node/member-view.ts";

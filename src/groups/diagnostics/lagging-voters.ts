@@ -1,7 +1,7 @@
 import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, MemberId } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { DiagnosedNode } from "./diagnosed-member.ts";
 

@@ -1,4 +1,4 @@
-import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
+import type { MemberContext, MemberOptions } from "../context/member-context.ts";
 import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberFrame } from "../peers/frames.ts";

@@ -3,10 +3,10 @@ import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { type PeerStatus, restoresBefore, servingElsewhere, startsWithState } from "../formation/formation-rules.ts";
 import { isYielding } from "../formation/successors.ts";
-import { couldLead } from "../leader/last-resort-campaign.ts";
 import { peerOf } from "../log/member-id.ts";
 import { isTooOld, outdatedObserverText } from "../peers/handshake.ts";
 import { DISTANCE_MAX } from "../peers/member-status-codec.ts";
+import { couldLead } from "../placement/last-resort-campaign.ts";
 import type { FileProblems } from "./file-problems.ts";
 import {
   awaitsAnswersText,

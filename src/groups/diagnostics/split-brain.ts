@@ -1,6 +1,6 @@
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { isSucceeded } from "../formation/successor-rule.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberStatus } from "../peers/member-status-codec.ts";

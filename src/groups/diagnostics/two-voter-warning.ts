@@ -1,4 +1,4 @@
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 /** A group of three passes through two members while it forms, and in a rolling deploy. That takes less than this. */

@@ -1,10 +1,10 @@
 import { DEPLOY_QUIET_MS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
-import { zonesOf } from "../leader/member-zones.ts";
-import { FLOOR_MIN } from "../leader/voter-change-rule.ts";
-import { criticalZone, type Zones } from "../leader/zone-rule.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
+import { zonesOf } from "../voters/member-zones.ts";
+import { FLOOR_MIN } from "../voters/voter-change-rule.ts";
+import { criticalZone, type Zones } from "../voters/zone-rule.ts";
 import type { DiagnosedNode } from "./diagnosed-member.ts";
 
 type Context = Pick<MemberContext, "env" | "problems" | "connections" | "roles" | "zone" | "maxVoters"> & {

@@ -1,7 +1,7 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { memberId, peerOf } from "../log/member-id.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import { isCandidate } from "./auto-recovery.ts";

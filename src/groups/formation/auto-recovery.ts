@@ -1,7 +1,7 @@
 import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import { MosaikError, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import { isStaying, type MemberStatus } from "../peers/member-status-codec.ts";

@@ -1,7 +1,7 @@
 import { describePeer, type PeerDirectory, type PeerEntry } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { LostMembers } from "./lost-members.ts";
 
 const PROBE_EVERY_MS = 5_000;

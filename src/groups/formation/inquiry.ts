@@ -1,6 +1,6 @@
 import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 
 type InquiryContext = Pick<MemberContext, "connections" | "groupId" | "from">;
 

@@ -1,6 +1,6 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { LossMark, Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 
 /**
  * Remembers that this member's store was damaged. The replacement store is empty, so the member looks new, and could

@@ -2,7 +2,7 @@ import { equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { incarnation, memoryStore, peer } from "../../../test/support/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { Pause } from "../replica/time-slicing.ts";
 import { writeNewIncarnation } from "./new-incarnation.ts";
 

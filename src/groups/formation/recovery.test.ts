@@ -7,7 +7,8 @@ import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, LogPosition } from "../../raft/index.ts";
 import type { MemoryStorage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
+import { emptyReplica } from "../divergence/replay-store.ts";
 import {
   ENTRY_COMMANDS,
   ENTRY_GENESIS,
@@ -25,7 +26,6 @@ import { defineMachine } from "../machine/define.ts";
 import { ChunkList } from "../machine/plain/plain-chunks.ts";
 import { runtimeOf } from "../machine/runtime.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
-import { emptyReplica } from "../raft-node/replay-store.ts";
 import type { PeerStatus } from "./formation-rules.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";
 import { ExportReader, exportState, readImport } from "./state-export.ts";

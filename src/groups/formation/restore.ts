@@ -1,7 +1,7 @@
 import { isError, MosaikError } from "../../env/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
-import type { PendingRestore, PendingRestores } from "../driver/pending-restores.ts";
+import type { MemberContext } from "../context/member-context.ts";
+import type { PendingRestore, PendingRestores } from "../context/pending-restores.ts";
 import { startOf } from "../log/start-positions.ts";
 import type { Replica } from "../replica/replica.ts";
 import { isRestoredFrom } from "./new-incarnation.ts";

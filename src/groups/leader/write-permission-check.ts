@@ -1,7 +1,7 @@
 import type { PeerVerdict } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { type NumberedBatch, readCommands } from "../log/batch-codec.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberFrame } from "../peers/frames.ts";

@@ -1,7 +1,7 @@
 // `group.compact()`: removes every command up to the call from this member's store, together with the older snapshots.
 import { type CompactionFailure, type MosaikError, mosaikError, orAborted, tryWithin } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { GroupMember } from "./group-member.ts";

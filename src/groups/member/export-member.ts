@@ -1,5 +1,5 @@
 import { withTimeout } from "../../env/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { type Currency, EXPORT_WAIT_MS, exportState } from "../formation/state-export.ts";
 import type { GroupMember } from "./group-member.ts";
 import type { Precedence } from "./precedence.ts";

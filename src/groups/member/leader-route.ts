@@ -1,8 +1,8 @@
 import { MosaikError, queueMicrotask } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
-import type { Proposer } from "../driver/proposer.ts";
-import type { ReadRequests } from "../driver/read-requests.ts";
+import type { Proposer } from "../calls/proposer.ts";
+import type { ReadRequests } from "../calls/read-requests.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
 import type { MemberFrame } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";

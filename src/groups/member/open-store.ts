@@ -1,6 +1,6 @@
 import type { UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, Storage, StorageFactory } from "../../storage/index.ts";
-import type { MemberOptions } from "../driver/member-context.ts";
+import type { MemberOptions } from "../context/member-context.ts";
 import { QUARANTINE_REASONS } from "../formation/quarantine-reasons.ts";
 
 /**

@@ -2,7 +2,7 @@ import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type MemberId, majority } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { StoreSlot } from "../formation/store-slot.ts";
 import { isNewer } from "../formation/successor-rule.ts";
 import { peerOf } from "../log/member-id.ts";

@@ -1,5 +1,5 @@
+import type { MemberContext } from "../context/member-context.ts";
 import { HOW_TO_DISCARD } from "../diagnostics/offline-reason.ts";
-import type { MemberContext } from "../driver/member-context.ts";
 import type { GroupFormation } from "../formation/group-formation.ts";
 import { isYielding } from "../formation/successors.ts";
 import type { PrecedenceStatus } from "../peers/precedence-codec.ts";

@@ -2,7 +2,7 @@ import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Index, type MemberId, majority } from "../../raft/index.ts";
 import { CLOSE } from "../../wire/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { memberId, peerOf, storeOf } from "../log/member-id.ts";
 import { quarantineReason, type StaleVerdict } from "../peers/known-stores.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";

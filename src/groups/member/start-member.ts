@@ -1,6 +1,6 @@
 import type { Scope } from "../../env/index.ts";
 import type { Storage, StorageFactory } from "../../storage/index.ts";
-import type { MemberOptions } from "../driver/member-context.ts";
+import type { MemberOptions } from "../context/member-context.ts";
 import type { GroupMember } from "./group-member.ts";
 import { openFile, openStore } from "./open-store.ts";
 import type { Ticker } from "./ticker.ts";

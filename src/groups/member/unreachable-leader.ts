@@ -1,6 +1,6 @@
 import { describePeer } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext, MemberOptions } from "../driver/member-context.ts";
+import type { MemberContext, MemberOptions } from "../context/member-context.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 

@@ -1,5 +1,5 @@
 import { whenAborted } from "../../env/index.ts";
-import type { ReadRequests, ReadWaiter } from "../driver/read-requests.ts";
+import type { ReadRequests, ReadWaiter } from "../calls/read-requests.ts";
 
 /**
  * Waits as a strong read does, until the local replica has every acknowledged write. The caller must make sure that the

@@ -1,6 +1,6 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import type { FileProgress } from "../catch-up/file-source.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { startOf } from "../log/start-positions.ts";
 import type { Support } from "../log/version-agreement.ts";

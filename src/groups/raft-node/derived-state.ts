@@ -1,6 +1,6 @@
 /** Derives from a `RaftNode` and its connections how settled its group is. */
 
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { peerOf } from "../log/member-id.ts";
 import { isStaying } from "../peers/member-status-codec.ts";
 import type { RaftNode } from "./raft-node.ts";

@@ -1,6 +1,6 @@
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { TICK_MS } from "../driver/ticks.ts";
 import { peerOf } from "../log/member-id.ts";

@@ -1,9 +1,9 @@
 import type { Index, Term } from "../../raft/index.ts";
 import type { LogFetcher } from "../catch-up/log-fetcher.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
+import { UncommittedAtRestart } from "../failures/uncommitted-at-restart.ts";
 import type { MemberFrame } from "../peers/frames.ts";
 import type { RaftNode } from "./raft-node.ts";
-import { UncommittedAtRestart } from "./uncommitted-at-restart.ts";
 
 /**
  * A member that fetches entries stays online while it is behind for less than this, because a distant one learns of

@@ -1,6 +1,6 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { MachineOutbox } from "../machine/outbox.ts";
 import type { QueueMessages } from "../machine/outbox-codec.ts";
 import type { Replica } from "../replica/replica.ts";

@@ -4,7 +4,7 @@ import { incarnation, memoryStore } from "../../../test/support/groups/kit.ts";
 import { mosaikError, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { SnapshotWriter } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { Snapshots } from "./snapshots.ts";
 
 const FAILED = mosaikError("storage-failed", "the snapshot is not there any more", { details: { path: "" } });

@@ -1,5 +1,5 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { RaftNode } from "./raft-node.ts";
 
 /**

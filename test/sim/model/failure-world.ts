@@ -1,6 +1,6 @@
 import { type Env, Scope, silentLogger, type VirtualWorld } from "../../../src/env/index.ts";
 import { loadSnapshot } from "../../../src/groups/catch-up/load-store.ts";
-import type { MemberContext } from "../../../src/groups/driver/member-context.ts";
+import type { MemberContext } from "../../../src/groups/context/member-context.ts";
 import type { RaftDriver } from "../../../src/groups/driver/raft-driver.ts";
 import {
   ENTRY_COMMANDS,

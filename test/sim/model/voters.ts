@@ -6,7 +6,7 @@ import {
   type MembershipChange,
   type MembershipView,
   votersTarget,
-} from "../../../src/groups/leader/voter-change-rule.ts";
+} from "../../../src/groups/voters/voter-change-rule.ts";
 import type { MemberId } from "../../../src/raft/index.ts";
 import { type Exploration, explore, type ModelStep } from "./explore.ts";
 

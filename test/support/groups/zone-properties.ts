@@ -1,11 +1,11 @@
 // Runs the whole `VoterManager` on random healthy groups, so that swaps meet the rules that add and remove voters.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { GroupView } from "../../../src/groups/leader/group-view.ts";
-import { SWAP_AFTER_TICKS } from "../../../src/groups/leader/vote-swapper.ts";
-import { VoterManager } from "../../../src/groups/leader/voter-manager.ts";
-import { criticalZone, zonesInEffect } from "../../../src/groups/leader/zone-rule.ts";
 import { memberId, peerOf } from "../../../src/groups/log/member-id.ts";
+import type { GroupView } from "../../../src/groups/voters/group-view.ts";
+import { SWAP_AFTER_TICKS } from "../../../src/groups/voters/vote-swapper.ts";
+import { VoterManager } from "../../../src/groups/voters/voter-manager.ts";
+import { criticalZone, zonesInEffect } from "../../../src/groups/voters/zone-rule.ts";
 import type { MemberId } from "../../../src/raft/index.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
 import fc from "../property.ts";

@@ -1,6 +1,6 @@
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { MemberHistory } from "./member-history.ts";
 import { possibleVoters, type Zones } from "./zone-rule.ts";
 

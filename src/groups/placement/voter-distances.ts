@@ -1,5 +1,5 @@
 import type { Index, MemberId } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 

@@ -1,5 +1,5 @@
 import type { Entry, Raft } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { readCommands } from "../log/batch-codec.ts";
 import { decodeRun, ENTRY_COMMANDS } from "../log/entry-codec.ts";
 import { type CommandPlace, doubtsIn } from "../log/failure-records.ts";

@@ -2,8 +2,8 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
 import type { MosaikError } from "../../env/index.ts";
+import { MemberStats } from "../driver/member-stats.ts";
 import { CallPack } from "./call-pack.ts";
-import { MemberStats } from "./member-stats.ts";
 import { type LeaderConnection, Proposer } from "./proposer.ts";
 
 const SESSION = 5;

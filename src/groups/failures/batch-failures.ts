@@ -1,4 +1,4 @@
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 
 const LOG_EVERY_MS = 60_000;
 /** One bad command can fail two batches, and is not yet a problem. */

@@ -1,7 +1,7 @@
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../catch-up/load-store.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import { appliedIn, type CommandPlace, doubtsIn, failuresIn } from "../log/failure-records.ts";
 import { whileCommandsRun } from "../machine/deterministic-globals.ts";
 import type { MachineInstance } from "../machine/runtime.ts";

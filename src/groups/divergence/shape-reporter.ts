@@ -1,5 +1,5 @@
 import type { Index } from "../../raft/index.ts";
-import type { MemberContext } from "../driver/member-context.ts";
+import type { MemberContext } from "../context/member-context.ts";
 import type { RestoreReport } from "../machine/runtime.ts";
 import type { Replica } from "../replica/replica.ts";
 
