@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { KIND } from "../state/index.ts";
-import { put } from "../state/keyed-operations.ts";
+import { put } from "../state/keyed/keyed-operations.ts";
 import { keysOf, keysOfRerun, type OrderedRequest } from "./write-order.ts";
 
 /** A run that reads these keys and writes them. */

@@ -1,7 +1,7 @@
 import type { Operation } from "./command-types.ts";
 import { KIND } from "./kind-codes.ts";
 import { LayeredStore } from "./layered-store.ts";
-import { outrunsFollower } from "./list-operations.ts";
+import { outrunsFollower } from "./list/list-operations.ts";
 import { fits } from "./memory-growth-check.ts";
 import { type QueueCollection, queueIn } from "./queue/collection.ts";
 import { type AddJob, isAddJob } from "./queue/job-operations.ts";

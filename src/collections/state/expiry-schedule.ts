@@ -1,4 +1,4 @@
-import { type Timed, TimedQueue } from "./timed-queue.ts";
+import { type Timed, TimedQueue } from "./structures/timed-queue.ts";
 
 /**
  * Stale items do not count toward `maxBytes`, so they are dropped once there are this many and they make up this share

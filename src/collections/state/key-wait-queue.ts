@@ -1,8 +1,8 @@
 import { LIMITS } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import type { Write } from "./command-types.ts";
-import { textOfKey } from "./key-map.ts";
 import type { Store } from "./store.ts";
+import { textOfKey } from "./structures/key-map.ts";
 
 /** The keys of one collection that a call needs. `all`: it looked at the size or the order. */
 export type Needs = ReadonlyMap<string, ReadonlySet<Key> | "all">;

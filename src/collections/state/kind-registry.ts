@@ -1,16 +1,16 @@
 // Operation codes: 1–9 maps, sets and single values, 10–19 lists, 20–29 priority queues, 30–39 locks and leased keys,
 // 40–59 job queues, 60–69 housekeeping, 90–99 caches.
 import { mosaikError } from "../../env/index.ts";
-import { CACHE_OPERATIONS } from "./cache-operations.ts";
+import { CACHE_OPERATIONS } from "./cache/cache-operations.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";
-import { KeyedCollection } from "./keyed-collection.ts";
-import { KEYED_OPERATIONS } from "./keyed-operations.ts";
+import { KeyedCollection } from "./keyed/keyed-collection.ts";
+import { KEYED_OPERATIONS } from "./keyed/keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
-import { LEASED_KEY_OPERATIONS } from "./leased-key-operations.ts";
-import { ListCollection } from "./list-collection.ts";
-import { LIST_OPERATIONS } from "./list-operations.ts";
-import { LockCollection } from "./lock-collection.ts";
-import { LOCK_OPERATIONS } from "./lock-operations.ts";
+import { LEASED_KEY_OPERATIONS } from "./leased-keys/leased-key-operations.ts";
+import { ListCollection } from "./list/list-collection.ts";
+import { LIST_OPERATIONS } from "./list/list-operations.ts";
+import { LockCollection } from "./lock/lock-collection.ts";
+import { LOCK_OPERATIONS } from "./lock/lock-operations.ts";
 import { CLAIM_BYTES, ENTRY_BYTES, LOCK_BYTES } from "./memory-costs.ts";
 import type { OperationType } from "./operation-type.ts";
 import { QueueCollection } from "./queue/collection.ts";
@@ -19,8 +19,8 @@ import { QUEUE_BYTES } from "./queue/memory-budget.ts";
 import { OPERATOR_OPERATIONS } from "./queue/operator-operations.ts";
 import { SOURCE_OPERATIONS } from "./queue/schedule-and-follow-operations.ts";
 import { WORKER_OPERATIONS } from "./queue/worker-operations.ts";
-import { RankingCollection } from "./ranking-collection.ts";
-import { RANKING_OPERATIONS } from "./ranking-operations.ts";
+import { RankingCollection } from "./ranking/ranking-collection.ts";
+import { RANKING_OPERATIONS } from "./ranking/ranking-operations.ts";
 
 export interface KindType extends CollectionFactory {
   /** The kind's name in status reports and in the CLI. */

@@ -3,7 +3,7 @@
 // `CollectionsState.apply`.
 import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import type { Operation, Write, WriteAnswer } from "./command-types.ts";
-import type { KeyOperation } from "./keyed-operations.ts";
+import type { KeyOperation } from "./keyed/keyed-operations.ts";
 import type { CollectionsState } from "./state.ts";
 import { type OperationTypes, readOperation, skipTiming, writeOperationHead, writeTiming } from "./write-codec.ts";
 

@@ -1,7 +1,6 @@
 // One sample of each message that 0.5.0 added or extended.
 import { callHashOf } from "../../../src/collections/remote/ids.ts";
-import { markUsed } from "../../../src/collections/state/cache-operations.ts";
-import { KIND, type Operation } from "../../../src/collections/state/index.ts";
+import { KIND, markUsed, type Operation } from "../../../src/collections/state/index.ts";
 import { encodeJoinOrder, joinOrderIn } from "../../../src/groups/log/join-order-record.ts";
 import * as group from "../../../src/groups/peers/frames.ts";
 import type { MemberStatus } from "../../../src/groups/peers/member-status-codec.ts";

@@ -2,7 +2,7 @@ import { LIMITS } from "../../../env/index.ts";
 import type { PeerId } from "../../../identity/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/index.ts";
 import { LIFETIME_MS_MAX } from "../lifetime-codec.ts";
-import { readPriority } from "../ranking-collection.ts";
+import { readPriority } from "../ranking/ranking-collection.ts";
 import {
   IDEMPOTENCY_KEY_LENGTH,
   type JobExtras,

@@ -1,4 +1,4 @@
-import { SortedIndex } from "../sorted-index.ts";
+import { SortedIndex } from "../structures/sorted-index.ts";
 import type {
   EdgeRecord,
   JobRecord,
