@@ -4,7 +4,7 @@ import { peerOf } from "../log/member-id.ts";
 import { candidatesOf, type GroupView, memberOf } from "./group-view.ts";
 import type { LearnerTracker } from "./learner-tracker.ts";
 import { addable, type DiskView, type MembershipChange, mayReplace, votersTarget } from "./voter-change-rule.ts";
-import type { VoterHealth } from "./voter-health.ts";
+import type { VoterLiveness } from "./voter-liveness.ts";
 
 /** What `VoterManager` has found in this tick. */
 interface Findings {
@@ -20,7 +20,7 @@ interface Findings {
 /** Finds the members for which a voter slot is open. Such a member is not `ready` until it votes. */
 export class Vacancies {
   readonly #heartbeatTicks: number;
-  readonly #health: VoterHealth;
+  readonly #liveness: VoterLiveness;
   readonly #learners: LearnerTracker;
   /** Learners that could be promoted now. */
   #vacancies: ReadonlySet<PeerId> = new Set();
@@ -36,9 +36,9 @@ export class Vacancies {
    */
   readonly #standIns = new Set<MemberId>();
 
-  constructor(heartbeatTicks: number, health: VoterHealth, learners: LearnerTracker) {
+  constructor(heartbeatTicks: number, liveness: VoterLiveness, learners: LearnerTracker) {
     this.#heartbeatTicks = heartbeatTicks;
-    this.#health = health;
+    this.#liveness = liveness;
     this.#learners = learners;
   }
 
@@ -69,7 +69,7 @@ export class Vacancies {
    */
   update(view: GroupView, { disks, learners, leaving, isAnyUnfit, kept }: Findings): void {
     const { self, voters, maxVoters, floor, roles } = view;
-    const missing = this.#health.missing(view, leaving);
+    const missing = this.#liveness.missing(view, leaving);
     const promotable = learners.filter((member) => this.#learners.isReady(member));
     const hasRoomFor = (added: readonly MemberId[]): boolean =>
       voters.length < votersTarget(voters.length + addable(disks, [...new Set(added)]).length, maxVoters, floor);
@@ -88,7 +88,7 @@ export class Vacancies {
     this.#isGrowing = hasRoomFor(promotable);
     if (this.#standIns.size > 0) {
       // A dead voter that no learner can replace is not worth waiting for.
-      const hopeless = candidates.length > 0 ? [] : this.#health.dead(view);
+      const hopeless = candidates.length > 0 ? [] : this.#liveness.dead(view);
       if (missing.every((voter) => hopeless.includes(voter))) this.#standIns.clear();
     }
     const isThere = (voter: MemberId): boolean =>

@@ -11,9 +11,9 @@ import { Vacancies } from "./vacancies.ts";
 import { irreplaceableVoter } from "./vote-swap-rule.ts";
 import { SWAP_AFTER_TICKS, type SwapperView, VoteSwapper } from "./vote-swapper.ts";
 import { type Closes, decideMembership, type MembershipChange, type MembershipView } from "./voter-change-rule.ts";
-import { VoterHealth, type VoterHealthTiming } from "./voter-health.ts";
+import { VoterLiveness, type VoterLivenessTiming } from "./voter-liveness.ts";
 
-export interface VoterManagerTiming extends VoterHealthTiming {
+export interface VoterManagerTiming extends VoterLivenessTiming {
   /** How long a learner must be connected before it is promoted. Each removal of a peer doubles its waiting time. */
   readonly promoteAfterTicks: number;
 }
@@ -26,7 +26,7 @@ export class VoterManager {
   readonly swapper = new VoteSwapper();
   readonly learners: LearnerTracker;
   readonly vacancies: Vacancies;
-  readonly #health: VoterHealth;
+  readonly #liveness: VoterLiveness;
   readonly #writtenOff = new RemovalRequests();
   #isMovingVotes = false;
   /** The last odd number of voters in this term. */
@@ -38,9 +38,9 @@ export class VoterManager {
 
   /** @param removals - see `LearnerTracker` */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
-    this.#health = new VoterHealth(timing);
+    this.#liveness = new VoterLiveness(timing);
     this.learners = new LearnerTracker(timing.promoteAfterTicks, removals);
-    this.vacancies = new Vacancies(timing.heartbeatTicks, this.#health, this.learners);
+    this.vacancies = new Vacancies(timing.heartbeatTicks, this.#liveness, this.learners);
   }
 
   /** All voters are connected, and no learner will get a vote unless something changes. */
@@ -59,7 +59,7 @@ export class VoterManager {
    * @returns the change of the voters that is due
    */
   tick(count: number, view: GroupView): MembershipChange | undefined {
-    this.#health.tick(count, view);
+    this.#liveness.tick(count, view);
     this.#leaving = this.#leavingVoters(view);
     const learners = this.learners.tick(count, view);
     const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
@@ -72,8 +72,8 @@ export class VoterManager {
       kept: this.#kept,
     });
     if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
-    const heard = this.#health.heard(view);
-    const dead = new Set(this.#health.dead(view));
+    const heard = this.#liveness.heard(view);
+    const dead = new Set(this.#liveness.dead(view));
     // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered
     // a moment ago.
     const living = [view.self, ...heard, ...learners].filter((member) => !dead.has(member));
@@ -87,7 +87,7 @@ export class VoterManager {
       dead,
       leaving: this.#leaving,
       writtenOff: new Set(
-        this.#writtenOff.tick(count).filter((voter) => this.#health.removalAnswerFor(voter, view).answer === "due"),
+        this.#writtenOff.tick(count).filter((voter) => this.#liveness.removalAnswerFor(voter, view).answer === "due"),
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
@@ -115,7 +115,7 @@ export class VoterManager {
    */
   writeOff(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } | undefined {
     if (!view.voters.includes(voter)) return undefined;
-    const removal = this.#health.removalAnswerFor(voter, view);
+    const removal = this.#liveness.removalAnswerFor(voter, view);
     if (removal.answer === "due") this.#writtenOff.note(voter);
     else this.#writtenOff.forget(voter);
     return removal;

@@ -17,7 +17,7 @@ const MISSED_HEARTBEATS = 4;
  */
 const GONE_TICKS = 1_000 / TICK_MS;
 
-export interface VoterHealthTiming {
+export interface VoterLivenessTiming {
   readonly heartbeatTicks: number;
   /** How long a voter must be unresponsive before it counts as dead. */
   readonly removeDeadAfterTicks: number;
@@ -27,13 +27,13 @@ export interface VoterHealthTiming {
  * Classifies the voters of one term by how long they have been unresponsive: `heard` voters count towards a quorum in a
  * change of the voters, `missing` ones open a slot for a learner, and `dead` ones may lose their vote.
  */
-export class VoterHealth {
-  readonly #timing: VoterHealthTiming;
+export class VoterLiveness {
+  readonly #timing: VoterLivenessTiming;
   /** Ticks since each voter without a disk lost its connection. */
   readonly #goneTicks = new Map<MemberId, number>();
   #ticks = 0;
 
-  constructor(timing: VoterHealthTiming) {
+  constructor(timing: VoterLivenessTiming) {
     this.#timing = timing;
   }
 
