@@ -23,7 +23,7 @@ import { hex } from "../recordings.ts";
 import { byArea, type Constants, exact, framed, growing, mapValues } from "../samples.ts";
 import { INTRODUCTION, MOVE_HEADER, piecesOfFrame } from "./connections.ts";
 import { ordersMachine } from "./diner.ts";
-import { RENEWALS } from "./renewals.ts";
+import { renewalSamples } from "./renewals.ts";
 
 const id = (name: string) => hash(name) as UniqueId & PeerId & IncarnationId;
 const [network, incarnation, peer] = [id("network"), id("incarnation"), id("bob")];
@@ -100,7 +100,7 @@ export const SAMPLES = byArea({
   punching: { introduction: INTRODUCTION, "header of a move": MOVE_HEADER },
   group: mapValues(GROUP_FRAMES, (frame) => framed(frame, encodeFrame, decodeFrame)),
   raft: { heartbeat: raftSample("heartbeat"), "heartbeat reply": raftSample("heartbeat-reply") },
-  renewals: RENEWALS,
+  renewals: renewalSamples(),
   timers: TIMER_SAMPLES,
   "inspection, with group proofs": mapValues(
     { report: TOPIC.report, events: TOPIC.events, history: TOPIC.history },
