@@ -1,6 +1,6 @@
-// The CLI reference is generated from the `--help` texts. `npm test -- --update test/features/cli/reference.test.ts` regenerates it.
-import { deepEqual, ok } from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+// The CLI reference is generated from the `--help` texts. `npm run generate` regenerates it.
+import { ok } from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { CliCommand } from "../../../src/cli/cli-command.ts";
@@ -8,6 +8,7 @@ import { SECTIONS } from "../../../src/cli/commands/index.ts";
 import { optionLines, paragraphsOf, wrap } from "../../../src/cli/help.ts";
 import { usageOf } from "../../../src/cli/parse-arguments.ts";
 import { NETWORK_OPTIONS } from "../../../src/cli/settings.ts";
+import { checkGenerated } from "../../support/generated.ts";
 import { ROOT } from "../../support/root.ts";
 
 /** The page in docs/reference/command/ for each heading of the help. */
@@ -34,7 +35,7 @@ const GUIDES: Readonly<Record<string, string>> = {
   secret: "[Access control](../../guides/access.md)",
 };
 /** Above this line a page is written by hand. */
-const MARK = "<!-- Generated from --help by: npm test -- --update test/features/cli/reference.test.ts -->";
+const MARK = "<!-- Generated from --help by: npm run generate -->";
 const WIDTH = 120;
 /** Options that the parts written by hand explain once for all commands. */
 const SHARED = ["json", "help", "listen", "advertise", "typed", "key-type"];
@@ -72,8 +73,7 @@ for (const [heading, commands] of Object.entries(SECTIONS)) {
     const path = join(ROOT, "docs/reference", page);
     const [written = ""] = readFileSync(path, "utf8").split(MARK);
     const text = `${[`${written}${MARK}`, "", ...commands.flatMap(sectionOf)].join("\n").trimEnd()}\n`;
-    if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(path, text);
-    deepEqual(readFileSync(path, "utf8").split("\n"), text.split("\n"));
+    checkGenerated(path, text);
     const row = `(${page}) | ${commands.map(({ name }) => `\`${name}\``).join(", ")} |`;
     ok(readFileSync(join(ROOT, "docs/reference/command.md"), "utf8").includes(row), `command.md lacks ${row}`);
   });

@@ -1,11 +1,9 @@
-// The reference is generated from the comments of the public types. `npm test -- --update test/lint/docs/reference.long.test.ts` regenerates it.
+// The reference is generated from the comments of the public types. `npm run generate` regenerates it.
 import { deepEqual, ok } from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { listOptions, referencePages } from "../../../scripts/reference.mjs";
-import { ROOT } from "../../support/root.ts";
+import { checkGenerated } from "../../support/generated.ts";
 import { createProgram } from "../house/compiler.ts";
 
 const pages: ReadonlyMap<string, string> = referencePages(createProgram);
@@ -13,8 +11,7 @@ const pages: ReadonlyMap<string, string> = referencePages(createProgram);
 describe("docs/reference", () => {
   for (const [path, text] of pages) {
     it(`${path} says what the source says`, () => {
-      if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(join(ROOT, path), text);
-      deepEqual(text.split("\n"), readFileSync(join(ROOT, path), "utf8").split("\n"));
+      checkGenerated(path, text);
     });
   }
 

@@ -1,12 +1,13 @@
 // The alert rules, the dashboard and their page: all name metrics and alerts that there are.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { dashboard, dashboardText } from "../../../observability/grafana.mjs";
 import { PROBLEM_KINDS } from "../../../src/env/problem-kinds.ts";
 import { METRICS } from "../../../src/metrics/index.ts";
+import { checkGenerated } from "../../support/generated.ts";
 import { ROOT } from "../../support/root.ts";
 
 const RULES = "observability/mosaik.rules.yml";
@@ -92,8 +93,7 @@ describe("alerts and dashboard", () => {
   });
 
   it(`${DASHBOARD} is what its script makes`, () => {
-    if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(join(ROOT, DASHBOARD), dashboardText());
-    equal(read(DASHBOARD), dashboardText());
+    checkGenerated(DASHBOARD, dashboardText());
   });
 
   it("docs/operating/monitoring.md has a section or a row for each alert, and for no other", () => {

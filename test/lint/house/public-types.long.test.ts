@@ -1,9 +1,10 @@
-// The public types and their declarations, as text. A difference is a change of the public API. `npm test -- --update` regenerates the snapshot.
+// The public types and their declarations, as text. A difference is a change of the public API. `npm run generate` regenerates the snapshot.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
 import ts from "typescript";
+import { checkGenerated } from "../../support/generated.ts";
 import { ROOT } from "../../support/root.ts";
 import { createProgram } from "./compiler.ts";
 
@@ -181,9 +182,7 @@ test("the type parameters of exported declarations have names", () => {
 });
 
 test("the public types are those of the snapshot", () => {
-  const now = publicTypes.text;
-  if (process.env["MOSAIK_UPDATE_SNAPSHOTS"] === "1") writeFileSync(SNAPSHOT, now);
-  deepEqual(now.split("\n"), readFileSync(SNAPSHOT, "utf8").split("\n"));
+  checkGenerated(SNAPSHOT, publicTypes.text);
 });
 
 test("nothing internal is public", () => {
