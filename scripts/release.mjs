@@ -18,10 +18,10 @@ const VERSION_PATTERNS = {
 };
 
 const [command, tag, url, ...more] = process.argv.slice(2);
-const version = /^v(\d+\.\d+\.\d+)$/.exec(tag ?? "")?.[1];
+const version = /^v(\d+\.\d+\.\d+(?:-rc\.[1-9]\d*)?)$/.exec(tag ?? "")?.[1];
 if (!["check", "pack"].includes(command) || more.length > 0 || (command === "check" && url !== undefined))
   exit(2, "usage: node scripts/release.mjs check TAG | pack TAG URL");
-if (version === undefined) exit(2, `TAG must have the form v1.2.3, got ${tag}`);
+if (version === undefined) exit(2, `TAG must have the form v1.2.3 or v1.2.3-rc.1, got ${tag}`);
 if (command === "pack" && !/^https:\/\/[^/]+\/[\w.-]+\/[\w.-]+$/.test(url ?? ""))
   exit(2, `URL must have the form https://HOST/OWNER/NAME, got ${url}`);
 

@@ -17,6 +17,8 @@ jobs:
       # As in ci.yml.
       image: node:20-bookworm
       options: --privileged --init
+    outputs:
+      artifact-id: ${{ steps.upload.outputs.artifact-id }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -31,7 +33,8 @@ jobs:
           tarball=$(node scripts/release.mjs pack "$GITHUB_REF_NAME" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY")
           echo "TARBALL=$tarball" >>"$GITHUB_ENV"
       # The upload comes before the tests, because they download other packages, which must not be able to change what is published.
-      - uses: actions/upload-artifact@v4
+      - id: upload
+        uses: actions/upload-artifact@v6
         with:
           name: tarball
           path: mosaik-*.tgz
@@ -39,7 +42,7 @@ jobs:
       - run: MOSAIK_TARBALL="$TARBALL" npm run test:release -- --only pack
       - run: .ci/run
 
-  # Only this job has credentials, and it runs no code from the repository or its dependencies.
+  # Only this job has credentials, and it runs no code from the repository or its dependencies. Its actions are pinned, because a tag can move.
   publish:
     needs: test
     runs-on: ubuntu-24.04
@@ -49,17 +52,16 @@ jobs:
       # Signs the provenance, and authenticates a trusted publisher.
       id-token: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
         with:
-          name: tarball
-      - uses: actions/setup-node@v5
+          # Not by name, because the tests run after the upload, and could upload a different file under that name.
+          artifact-ids: ${{ needs.test.outputs.artifact-id }}
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           # Trusted publishing needs npm 11.5.1 or newer.
           node-version: 24
       - name: Publish
         env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: |
-          registry=$(npm config get registry)
-          if [ -n "$NPM_TOKEN" ]; then npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"; fi
-          npm publish ./mosaik-*.tgz --provenance --access public
+          # `npm install mosaik` must not get a release candidate.
+          DIST_TAG: ${{ contains(github.ref_name, '-rc.') && 'next' || 'latest' }}
+        run: npm publish ./mosaik-*.tgz --provenance --access public --tag "$DIST_TAG"

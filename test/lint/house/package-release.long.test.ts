@@ -1,5 +1,5 @@
 // `npm pack` and scripts/release.mjs, in a copy of the checkout's manifest and scripts whose build writes one file.
-import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { execFileSync, type SpawnSyncReturns, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -91,6 +91,23 @@ test("all versions in this checkout agree", () => {
   deepEqual([status, stderr], [0, ""]);
 });
 
+test("a release candidate is packed under its own version", async () => {
+  const candidate = "99.0.0-rc.1";
+  const checkout = createCheckout(`## ${candidate} (2027-01-04)`);
+  for (const file of VERSIONED)
+    writeFileSync(join(checkout, file), readFileSync(join(checkout, file), "utf8").replace(VERSION, candidate));
+  await run(checkout, "npm", ["run", "build"]);
+  const { stdout, stderr } = release(checkout, "pack", `v${candidate}`, REPOSITORY);
+  equal(stdout, `${join(checkout, `mosaik-${candidate}.tgz`)}\n`, stderr);
+  deepEqual(tarballsIn(checkout), [`mosaik-${candidate}.tgz`]);
+  equal(release(checkout, "check", "v99.0.0").status, 1);
+});
+
+test("`npm publish` fails in a checkout", async () => {
+  // If the guard were missing, these flags would keep npm from publishing.
+  await rejects(run(createCheckout(), "npm", ["publish", "--dry-run", "--offline"]), /push a tag instead/);
+});
+
 test("a release names each file whose version differs from the tag, and packs nothing", () => {
   for (const file of VERSIONED) {
     const checkout = createCheckout();
@@ -111,6 +128,13 @@ test("a release needs a real date on the changelog's first heading", () => {
 
 test("a release rejects a malformed tag or address", () => {
   const checkout = createCheckout();
-  const mistakes = [[], ["check", VERSION], ["check", `${TAG}-rc.1`], ["pack", TAG], ["pack", TAG, "owner/name"]];
+  const mistakes = [
+    [],
+    ["check", VERSION],
+    ["check", "v1.0.0-beta.1"],
+    ["check", "v1.0.0-rc"],
+    ["pack", TAG],
+    ["pack", TAG, "owner/name"],
+  ];
   for (const args of mistakes) equal(release(checkout, ...args).status, 2, args.join(" "));
 });
