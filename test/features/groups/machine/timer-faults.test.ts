@@ -1,9 +1,9 @@
-// A throwing command, a burst or a rollback delays only the timers that it concerns.
-import { deepEqual, equal, ok } from "node:assert/strict";
-import { type ApplyContext, defineMachine, dropMessages, emit, type Group, setTimer } from "../../../../src/index.ts";
+// A throwing command or a rollback delays only the timers that it concerns.
+import { deepEqual, equal } from "node:assert/strict";
+import { type ApplyContext, defineMachine, type Group, setTimer } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
-import { Mails, NAMES, serviceOf } from "../outbox-kit.ts";
+import { NAMES, serviceOf } from "../outbox-kit.ts";
 
 interface Build {
   version?: number;
@@ -12,25 +12,20 @@ interface Build {
   isFixed?: boolean;
 }
 
-const OUTBOX_BYTES_MAX = 64 * 1_024;
-
 /** The id of a timer starts with its command. As in a careless application, `expire` gets all other ids. */
 function orders({ version = 1, hasReminders = false, isFixed = false }: Build = {}) {
   type State = { fired: string[] };
   const set = (_state: State, ids: readonly string[], context: ApplyContext) => {
     for (const id of ids) setTimer(context, id, context.timeMs + 10_000);
   };
-  const fire = (command: string) => (state: State, id: string, context: ApplyContext) => {
+  const fire = (command: string) => (state: State, id: string) => {
     state.fired.push(`${command} ${id}`);
     if (id.includes("bug") && !isFixed) throw new Error("a bug");
-    if (command === "bill") emit(context, Mails, id.padEnd(744));
   };
-  const kinds = ["bill", "renew", ...(hasReminders ? ["remind"] : [])];
+  const kinds = ["renew", ...(hasReminders ? ["remind"] : [])];
   return defineMachine("orders", {
     version,
     clock: "wall",
-    emits: [Mails],
-    maxOutboxBytes: OUTBOX_BYTES_MAX,
     onTimer(id) {
       if (id.startsWith("unknown")) throw new Error("an unknown timer");
       return { [kinds.find((kind) => id.startsWith(kind)) ?? "expire"]: id } as never;
@@ -39,7 +34,6 @@ function orders({ version = 1, hasReminders = false, isFixed = false }: Build = 
     commands: {
       set,
       expire: fire("expire"),
-      bill: fire("bill"),
       renew: fire("renew"),
       ...((hasReminders ? { askForReminder: set, remind: fire("remind") } : {}) as object),
     },
@@ -92,24 +86,6 @@ scenario("one timer that throws hardly slows the other timers of its command", a
     await firedOn(group),
     ids.map((id) => `renew ${id}`),
   );
-});
-
-scenario("timers wait for deliveries above half of the outbox, until those stop for ten seconds", async (nodes) => {
-  const group = await deployerOf(nodes, 1)("ada");
-  await group.execute({ set: idsOf("bill", 1_000) });
-  await nodes.sleep(10_000);
-  // Each message takes about 1 KiB. Discarding them stands in for a slow delivery.
-  for (let round = 0; round < 4; round++) {
-    await nodes.sleep(5_000);
-    const count = await dropMessages(group, Mails);
-    ok(count > 32 && count <= 41, `${count} messages were waiting`);
-  }
-  await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is over half full/);
-  const count = (await firedOn(group)).length;
-  await nodes.sleep(11_000);
-  ok((await firedOn(group)).length > count + 41, "the timers still wait");
-  await expectProblem(nodes, "ada", "timers-delayed", /the outbox of group `shop` is full/);
-  ok(!codesOf(nodes, "ada").includes("timers-late"));
 });
 
 scenario("timers that came due during an outage are not reported as late", async (nodes) => {

@@ -1,0 +1,116 @@
+// Timers wait for deliveries only if the outbox is about to fill. Discarding messages stands in for a delivery.
+import { deepEqual, equal, ok } from "node:assert/strict";
+import {
+  type ApplyContext,
+  defineMachine,
+  defineQueue,
+  deliverJobs,
+  dropMessages,
+  emit,
+  type Group,
+  setTimer,
+} from "../../../../src/index.ts";
+import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
+import { expectProblem } from "../../../support/groups/problem-kit.ts";
+import { serviceOf } from "../outbox-kit.ts";
+
+/** With its overhead, each message takes about a thousandth of the outbox. */
+const [VALUE, OUTBOX_BYTES_MAX] = ["x".repeat(740), 1_000_000];
+const Mails = defineQueue<string>("mails", { maxBytes: 65_536, keepDoneMs: 0 });
+const Payments = defineQueue<string>("payments", { keepDoneMs: 0 });
+
+const Orders = defineMachine("orders", {
+  emits: [Mails, Payments],
+  maxOutboxBytes: OUTBOX_BYTES_MAX,
+  onTimer: (id) => ({ fire: id }),
+  state: () => ({ fired: [] as string[], lateMs: 0 }),
+  commands: {
+    set(_, ids: readonly string[], context: ApplyContext) {
+      const atMs = Math.floor(context.timeMs) + 100;
+      for (const id of ids) setTimer(context, `${id} ${atMs}`, atMs);
+    },
+    pay: (_, __: null, context: ApplyContext) => emit(context, Payments, VALUE),
+    fire(state, timer: string, context: ApplyContext) {
+      const [id, atMs] = timer.split(" ") as [string, string];
+      state.fired.push(id);
+      state.lateMs = Math.max(state.lateMs, context.timeMs - Number(atMs));
+      if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, VALUE);
+    },
+  },
+  queries: { fired: ({ fired }) => fired, lateMs: ({ lateMs }) => lateMs },
+});
+type Orders = Group<typeof Orders>;
+
+const idsOf = (prefix: string, count: number) => Array.from({ length: count }, (_, at) => `${prefix}/${at}`);
+const firedOn = async (orders: Orders) => (await orders.query("fired")).result;
+
+/** Payments are delivered and run. Mails are left to the test. */
+async function start(nodes: Nodes) {
+  const orders = (await serviceOf(nodes, 1).deploy("ada", Orders)) as unknown as Orders;
+  const jobs = nodes.network("ada").collections.join("jobs", { expect: 1 });
+  deliverJobs(orders, jobs, Payments);
+  jobs.collection(Payments).work(() => {}, { concurrency: 100 });
+  await jobs.when.online();
+  return { orders, jobs };
+}
+
+async function expectOnTime(orders: Orders, ids: readonly string[]): Promise<void> {
+  deepEqual(await firedOn(orders), ids);
+  const { result: lateMs } = await orders.query("lateMs");
+  ok(lateMs < 2_000, `a timer was ${lateMs} ms late`);
+}
+
+for (const percent of [55, 80, 95])
+  scenario(`an undelivered queue with ${percent}% of the outbox delays no timer by two seconds`, async (nodes) => {
+    const { orders } = await start(nodes);
+    const ids = idsOf("remind", 10 * percent);
+    await orders.execute({ set: ids });
+    for (const id of idsOf("timeout", 8)) {
+      ids.push(id);
+      await orders.executeMany([{ pay: null }, { set: [id] }]);
+      await nodes.sleep(500);
+    }
+    await expectOnTime(orders, ids);
+  });
+
+scenario("a full queue with a slow worker delays no timer while the outbox has room", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  deliverJobs(orders, jobs, Mails);
+  const worker = jobs.collection(Mails).work(() => nodes.sleep(300));
+  const ids = [...idsOf("remind", 700), "timeout"];
+  await orders.execute({ set: ids });
+  await nodes.sleep(3_000);
+  await expectOnTime(orders, ids);
+  await worker.close();
+});
+
+scenario("the backlog of one queue does not slow a burst of timers for a different one", async (nodes) => {
+  const { orders } = await start(nodes);
+  const [reminders, renewals] = [idsOf("remind", 800), idsOf("renew", 1_000)];
+  await orders.execute({ set: reminders });
+  await nodes.sleep(15_000);
+  await orders.execute({ set: renewals });
+  for (let left = 200; left > 0; left--) await Promise.all([orders.execute({ pay: null }), nodes.sleep(10)]);
+  await expectOnTime(orders, [...reminders, ...renewals]);
+});
+
+scenario("a burst of timers leaves room for commands, until its queue takes nothing for ten seconds", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: idsOf("remind", 6_000) });
+  for (const pauseMs of [1_000, 1_000, 8_000, 1_000]) {
+    await nodes.sleep(pauseMs);
+    await orders.execute({ pay: null });
+    const count = await dropMessages(orders, Mails);
+    const expected = pauseMs === 1_000 ? 750 : 970;
+    ok(Math.abs(count - expected) < 10, `${count} messages were waiting after ${pauseMs} ms`);
+  }
+  await nodes.sleep(500);
+  await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is nearly full/);
+  await nodes.sleep(11_000);
+  await expectProblem(nodes, "ada", "timers-delayed", /the outbox of group `shop` is full/);
+  const { problems } = nodes.network("ada").status();
+  equal(
+    problems.find(({ code }) => code === "timers-late"),
+    undefined,
+  );
+});
