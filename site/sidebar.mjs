@@ -14,7 +14,7 @@ const MANUAL = {
     "guides/web-application",
     "guides/several-programs",
   ],
-  "State machines": ["guides/state", "guides/changing", "guides/workflows", "guides/own-store", "guides/from-rust"],
+  "State machines": ["guides/state", "guides/changing", "guides/workflows", "guides/from-rust"],
   Coordination: ["guides/leader", "guides/locks"],
   Data: ["guides/collections", "guides/sqlite", "guides/sql-tools", "guides/cache", "guides/sharding"],
   "Jobs and messages": ["guides/jobs", "guides/topics", "guides/streams", "guides/services"],
@@ -61,12 +61,8 @@ const MANUAL = {
     "reference/drivers",
     "reference/clients",
     "reference/backups",
-    "reference/stores",
-    "reference/rust-names",
     "reference/errors",
-    "reference/gateway",
     "reference/metrics",
-    "reference/formats",
     "reference/package",
     "reference/support",
   ],
@@ -80,15 +76,23 @@ const MANUAL = {
     "reference/command/repair",
     "reference/command/setup",
   ],
+  "For implementers": [
+    "reference/gateway",
+    "reference/formats",
+    "guides/own-store",
+    "reference/stores",
+    "reference/rust-names",
+  ],
 };
 /** The sections after these start collapsed. */
 const EXPANDED_SECTIONS = 2;
+const CHANGELOG_ARCHIVE = "docs/changelog-archive.md";
 const INTERNALS = "docs/internals";
 const INTERNALS_INDEX = `${INTERNALS}/README.md`;
 
 export function manualSidebar() {
   const sections = Object.entries(MANUAL).map(([text, names]) => [text, names.map((name) => `docs/${name}.md`)]);
-  const listed = sections.flatMap(([, paths]) => paths);
+  const listed = [...sections.flatMap(([, paths]) => paths), CHANGELOG_ARCHIVE];
   const pages = listPages().filter((path) => !isInternal(path));
   for (const path of new Set([...pages, ...listed])) {
     if (!listed.includes(path)) throw new Error(`${path} is not in the sidebar: add it to site/sidebar.mjs`);
@@ -97,7 +101,11 @@ export function manualSidebar() {
   return [
     { text: "Overview and installation", link: "/README" },
     ...sections.map(([text, paths], at) => ({ text, collapsed: at >= EXPANDED_SECTIONS, items: paths.map(itemOf) })),
-    { text: "Project", collapsed: true, items: ["CHANGELOG.md", "SECURITY.md", "CONTRIBUTING.md"].map(itemOf) },
+    {
+      text: "Project",
+      collapsed: true,
+      items: ["CHANGELOG.md", CHANGELOG_ARCHIVE, "SECURITY.md", "CONTRIBUTING.md"].map(itemOf),
+    },
   ];
 }
 

@@ -1,4 +1,4 @@
-// libsql's floats during an upgrade from 0.6.0, and the repairs in CHANGELOG.md.
+// libsql's floats during an upgrade from 0.6.0, and the repairs in the changelog.
 import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { simulate } from "../../support/simulate.ts";
 import { column } from "./kit.ts";
 
 const release = await releaseOf("0.6.0");
-const page = readFileSync(join(ROOT, "CHANGELOG.md"), "utf8");
+const page = readFileSync(join(ROOT, "docs/changelog-archive.md"), "utf8");
 const [TO_INTEGERS = "", TO_FLOATS = ""] = page.match(/^UPDATE items .*/gm) ?? [];
 const [INSERT, FIND] = ["INSERT INTO items VALUES (?)", "SELECT * FROM items WHERE code = ?"];
 const migrations = ["CREATE TABLE items (code TEXT); INSERT INTO items VALUES ('007'), ('1.5'), ('tea')"];

@@ -6,7 +6,13 @@ import { isTest, parse, readSources, type Source } from "./source.ts";
 
 const SUPPORT_PAGE = "docs/reference/support.md";
 /** Files that list deprecated names, or explain how to migrate. */
-const EXEMPT = ["CHANGELOG.md", SUPPORT_PAGE, "docs/reference/options.md", "src/groups/machine/first-state.ts"];
+const EXEMPT = [
+  "CHANGELOG.md",
+  "docs/changelog-archive.md",
+  SUPPORT_PAGE,
+  "docs/reference/options.md",
+  "src/groups/machine/first-state.ts",
+];
 /** The Rust crate has a trait with the name of a deprecated type. */
 const RUST_TRAIT = /`StateMachine` trait|impl StateMachine for/g;
 const REEXPORT = /^export (type )?\{[^}]*\} from/gm;
