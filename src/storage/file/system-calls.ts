@@ -18,6 +18,7 @@ export type NodeFiles = Pick<
   | "statfs"
   | "unlink"
   | "write"
+  | "writeFile"
 >;
 
 export type FileStats = Pick<nodeFs.Stats, "dev" | "ino" | "nlink" | "size">;
@@ -29,10 +30,11 @@ export type FileStats = Pick<nodeFs.Stats, "dev" | "ino" | "nlink" | "size">;
  * null if the path leads nowhere.
  */
 export type SystemCall =
-  | readonly ["open", path: string, flags: string, mode: number]
+  | readonly ["open", path: string, flags: "r" | "r+" | "wx+", mode: number]
   | readonly ["close" | "fdatasync" | "fstat" | "fsync", descriptor: number]
   | readonly ["read", descriptor: number, position: number]
   | readonly ["write", descriptor: number, position: number, bytesPerCall: number]
+  | readonly ["writeFile", path: string, text: "", options: { readonly flag: "wx"; readonly mode: number }]
   | readonly ["mkdir", path: string, mode: number]
   | readonly ["readdir" | "stat" | "statfs" | "unlink", path: string]
   | readonly ["rm", path: string, options: nodeFs.RmOptions]

@@ -81,7 +81,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/storage\/file\/real-file-system\.ts$/, names: names("node:fs node:timers/promises process") },
   { path: /^src\/storage\/file\/file-system\.ts$/, names: names("node:os") },
   { path: /^src\/storage\/file\/lock-owner\.ts$/, names: names("node:child_process node:fs process Date") },
-  { path: /^src\/storage\/file\/system-calls\.ts$/, names: names("node:fs") },
+  { path: /^src\/storage\/file\/(system-calls|worker-descriptors)\.ts$/, names: names("node:fs") },
   {
     path: /^src\/storage\/file\/(disk-threads|job-slots|thread-program)\.ts$/,
     names: names("node:worker_threads process Atomics SharedArrayBuffer"),
