@@ -21,13 +21,13 @@ const SQLITE: Plugin = {
  * Bundles the programs of members and clients into one plain JavaScript file each, since they start often. The files
  * lie where Node finds the packages that they import.
  *
- * @returns the folder with `member.mjs` and `client.mjs`
+ * @returns the folder with `member.mjs`, `member-thread.mjs` and `client.mjs`
  */
 export async function bundle(): Promise<string> {
   const folder = fileURLToPath(new URL(`../../../node_modules/.cache/mosaik-torture/${process.pid}`, import.meta.url));
   mkdirSync(folder, { recursive: true });
   await build({
-    entryPoints: ["member.ts", "client.ts"].map((name) => join(HERE, name)),
+    entryPoints: ["member.ts", "member-thread.ts", "client.ts"].map((name) => join(HERE, name)),
     outdir: folder,
     outExtension: { ".js": ".mjs" },
     bundle: true,

@@ -1,7 +1,7 @@
 /**
  * Five real members under real faults: see README.md in this folder.
  *
- *   npm run torture -- --minutes N [--seed S] [--history FILE] [--json]
+ *   npm run torture -- --minutes N [--seed S] [--history FILE] [--threads] [--json]
  *   npm run torture -- --jobs COUNT [--seed S] [--json]
  *
  * Exit codes: 0 all well; 1 the product is wrong; 2 wrong usage; 3 the harness failed, or the run shows too little.
@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { tortureJobs } from "./jobs/run.ts";
 import { torture } from "./torture.ts";
 
-const USAGE = `usage: npm run torture -- --minutes N [--seed S] [--history FILE] [--json]
+const USAGE = `usage: npm run torture -- --minutes N [--seed S] [--history FILE] [--threads] [--json]
        npm run torture -- --jobs COUNT [--seed S] [--json]`;
 const MINUTES_MAX = 24 * 60;
 /** The record of each finished job must fit into the group. */
@@ -21,6 +21,7 @@ interface Wanted {
   readonly size: { readonly minutes: number } | { readonly jobs: number };
   readonly seed: number;
   readonly history: string | undefined;
+  readonly isThreaded: boolean;
   readonly isJson: boolean;
 }
 
@@ -31,12 +32,13 @@ function options(): Wanted {
       jobs: { type: "string" },
       seed: { type: "string" },
       history: { type: "string" },
+      threads: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
     },
   });
   const seed = values.seed === undefined ? randomInt(2 ** 32) : Number(values.seed);
   if (!Number.isSafeInteger(seed)) throw new TypeError("--seed is a whole number");
-  const common = { seed, history: values.history, isJson: values.json };
+  const common = { seed, history: values.history, isThreaded: values.threads, isJson: values.json };
   if (values.jobs === undefined) {
     const minutes = Number(values.minutes ?? Number.NaN);
     if (!(minutes > 0 && minutes <= MINUTES_MAX))
@@ -46,8 +48,8 @@ function options(): Wanted {
   const jobs = Number(values.jobs);
   if (!(Number.isInteger(jobs) && jobs > 0 && jobs <= JOBS_MAX))
     throw new TypeError(`--jobs must be an integer from 1 to ${JOBS_MAX}, got ${values.jobs}`);
-  if (values.minutes !== undefined || values.history !== undefined)
-    throw new TypeError("--jobs cannot be combined with --minutes or --history");
+  if (values.minutes !== undefined || values.history !== undefined || values.threads)
+    throw new TypeError("--jobs cannot be combined with --minutes, --history or --threads");
   return { ...common, size: { jobs } };
 }
 
@@ -59,7 +61,7 @@ async function run(): Promise<number> {
     console.error(`${(error as Error).message}\n${USAGE}`);
     return 2;
   }
-  const { size, seed, history, isJson } = wanted;
+  const { size, seed, history, isThreaded, isJson } = wanted;
   const tell = (news: { readonly type: string }): void => console.log(isJson ? JSON.stringify(news) : textOf(news));
   const begin = { type: "begin", ...size, seed, clockMs: Number(process.hrtime.bigint() / 1_000_000n) };
   tell(begin);
@@ -67,7 +69,7 @@ async function run(): Promise<number> {
     const { summary, problems, exitCode } =
       "jobs" in size
         ? await tortureJobs({ count: size.jobs, seed, tell })
-        : await torture({ ...size, seed, historyPath: history, tell });
+        : await torture({ ...size, seed, historyPath: history, isThreaded, tell });
     for (const problem of problems) console.error(problem);
     tell(summary);
     return exitCode;

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { inspect } from "node:util";
+import { parentPort } from "node:worker_threads";
 import { gateway } from "../../../src/gateway/index.ts";
 import { defineMap, type Group, type Logger, MosaikError, Network } from "../../../src/index.ts";
 import type { CallReply } from "../../support/launcher.ts";
@@ -30,7 +31,8 @@ import {
 const TIMEOUT_MS = 3_000;
 
 const init = JSON.parse(process.argv[2] ?? "{}") as MemberInit;
-const tell = (news: Listening | CallReply): void => void process.send?.(news);
+const tell = (news: Listening | CallReply): void =>
+  void (parentPort ? parentPort.postMessage(news) : process.send?.(news));
 // A member must not outlive its harness.
 process.on("disconnect", () => process.exit(0));
 
@@ -54,7 +56,7 @@ const database = new MemberDatabase(network, options);
 const groups = [group, collections, database.db.group];
 const jobs = init.startsFile === undefined ? undefined : new MemberJobs(collections, init.startsFile);
 for (const { closed } of groups) void closed.then((cause) => end(cause));
-process.on("message", (asked: Question & { readonly id: number }) => void answer(asked));
+(parentPort ?? process).on("message", (asked: Question & { readonly id: number }) => void answer(asked));
 const stopCalls = await listen(createServer(serve), init.serve.port);
 const remote = gateway({ group: collections, collections: [defineMap(REMOTE.map)], token: REMOTE.token });
 const stopGateway = await listen(createHttpServer(remote), init.gatewayPort);
@@ -85,7 +87,7 @@ async function close(): Promise<void> {
   stopCalls();
   stopGateway();
   // Disconnecting would exit the process.
-  process.channel?.unref();
+  (parentPort ?? process.channel)?.unref();
 }
 
 function serve(socket: Socket): void {

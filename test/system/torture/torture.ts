@@ -27,10 +27,12 @@ export interface TortureOptions {
   readonly minutes: number;
   readonly seed: number;
   readonly historyPath: string | undefined;
+  /** Each member runs in a worker thread of its process. */
+  readonly isThreaded: boolean;
   readonly tell: (news: { readonly type: string } & Readonly<Record<string, unknown>>) => void;
 }
 
-type ScriptPath = (name: "member" | "client") => string;
+type ScriptPath = (name: "member" | "member-thread" | "client") => string;
 
 /** The folder of a run, with the file systems mounted in it. */
 class Ground {
@@ -88,14 +90,15 @@ export async function onGround<V extends { readonly exitCode: number }>(
 }
 
 async function runFaults(
-  { minutes, seed, historyPath, tell }: TortureOptions,
+  { minutes, seed, historyPath, isThreaded, tell }: TortureOptions,
   tools: Tools,
   { folder, dataFolders, small }: Ground,
   script: ScriptPath,
 ): Promise<Verdict> {
   const history = new HistoryFile(historyPath ?? join(folder, "history.jsonl"));
   const secret = `torture of seed ${seed}`;
-  const cluster = await Cluster.start({ script: script("member"), folder, dataFolders, secret });
+  const member = script(isThreaded ? "member-thread" : "member");
+  const cluster = await Cluster.start({ script: member, folder, dataFolders, secret });
   let crowd: Crowd | undefined;
   try {
     if (!(await cluster.settled(SETTLE_MS))) throw new Error("the cluster does not form");
