@@ -120,6 +120,10 @@ const ROWS = [
         query: `max by (${SCOPE}, group, queue) (mosaik_queue_oldest_waiting_seconds{${GROUP}})`,
         legend: "{{group}}/{{queue}}",
       }),
+      lines("Stalled", "Time for which due jobs have waited while no attempt ended or saved progress.", "s", {
+        query: `max by (${SCOPE}, group, queue) (mosaik_queue_stalled_seconds{${GROUP}})`,
+        legend: "{{group}}/{{queue}}",
+      }),
       lines("Lag", "Items of followed lists that are not yet jobs.", "short", {
         query: `max by (${SCOPE}, group, queue) (mosaik_queue_lag_items{${GROUP}})`,
         legend: "{{group}}/{{queue}}",

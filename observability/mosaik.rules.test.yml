@@ -634,6 +634,28 @@ tests:
               summary: "Queue billing of orders has 40 waiting jobs and no worker"
               description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
 
+  - name: a stalled queue that one member reports, and a long job, which is no problem
+    interval: 1m
+    input_series:
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="tickets",instance="a",problem="queue-stalled"}'
+        values: "1x3 0x2"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="tickets",instance="b",problem="queue-stalled"}'
+        values: "0x6"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="videos",instance="a",problem="queue-stalled"}'
+        values: "0x6"
+      - series: 'mosaik_queue_stalled_seconds{network="shop",group="orders",queue="videos",instance="a"}'
+        values: "3600+60x6"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikQueueStalled, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: MosaikQueueStalled
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: tickets, severity: warning }
+            exp_annotations:
+              summary: "Queue tickets of orders stands still, although it has workers"
+              description: "No job runs, or a worker waits for a lock. Run `mosaik status`, which names the worker and the lock's holder."
+      - { eval_time: 5m, alertname: MosaikQueueStalled, exp_alerts: [] }
+
   - name: the advisory problems of queues
     interval: 1m
     input_series:

@@ -1,14 +1,21 @@
 import type { PeerId } from "../identity/index.ts";
 import type { GatewayNumbers, SessionNumbers } from "./gateway-monitoring.ts";
 import { hiddenQueuesOf } from "./outbox/report-name.ts";
-import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
+import {
+  lacksWorker,
+  oldestAttemptOf,
+  type QueueNumbers,
+  queueNumbers,
+  type RunningAttempt,
+  type StalledMsOf,
+} from "./queue/queue-stats.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 
 /** Keeps a report with a thousand locks small. */
 const KEY_LENGTH_MAX = 100;
 
-/** Statistics about a group's collections, as plain JSON. Contains no values, and only the keys of locks. */
+/** Statistics about a group's collections, as plain JSON. It has no values. Its only keys are those of locks and of stalled jobs. */
 export interface CollectionsOverview {
   /** The memory that all collections use, and their limit. */
   readonly bytes: number;
@@ -25,8 +32,8 @@ export interface CollectionsOverview {
   readonly waiting: number;
   /** The total number of job queues. Both fields are missing if there are none. */
   readonly queueCount?: number;
-  /** The queues whose jobs have no worker, then those with the most jobs. */
-  readonly queues?: readonly QueueNumbers[];
+  /** The queues that lack a worker or stand still, then those with the most jobs. */
+  readonly queues?: readonly QueueOverview[];
   /** Both are missing unless this member has a gateway. */
   readonly gateway?: GatewayNumbers;
   readonly sessions?: SessionNumbers;
@@ -38,6 +45,11 @@ export interface CollectionNumbers {
   readonly kind: string;
   /** For locks, the number that are held. */
   readonly entries: number;
+}
+
+export interface QueueOverview extends QueueNumbers {
+  /** Only while the queue stands still. `job` is the oldest running one, with its id shortened if it is long. */
+  readonly stall?: { readonly lengthMs: number; readonly job: RunningAttempt | undefined };
 }
 
 export interface LockNumbers {
@@ -62,6 +74,7 @@ export function overviewOf(
   listedMax: number,
   tokenBase = 0,
   wallMs = 0,
+  stalledMsOf: StalledMsOf = () => undefined,
 ): CollectionsOverview {
   const largest = new Ranking<Collection>(listedMax, (a, b) => b.size - a.size);
   const locks: LockCollection[] = [];
@@ -80,7 +93,10 @@ export function overviewOf(
     lockCount: locks.reduce((count, { size }) => count + size, 0),
     locks: firstLocks(locks, listedMax, tokenBase),
     waiting: state.lockWaiters,
-    ...(queues.length > 0 && { queueCount: queues.length, queues: firstQueues(state, queues, listedMax, wallMs) }),
+    ...(queues.length > 0 && {
+      queueCount: queues.length,
+      queues: firstQueues(state, queues, listedMax, wallMs, stalledMsOf),
+    }),
   };
 }
 
@@ -89,13 +105,22 @@ function firstQueues(
   queues: readonly QueueCollection[],
   max: number,
   wallMs: number,
-): readonly QueueNumbers[] {
+  stalledMsOf: StalledMsOf,
+): readonly QueueOverview[] {
+  const isStuck = (queue: QueueCollection): boolean =>
+    lacksWorker(state, queue) || stalledMsOf(queue.name) !== undefined;
   const ranking = new Ranking<QueueCollection>(
     max,
-    (a, b) => Number(lacksWorker(state, b)) - Number(lacksWorker(state, a)) || b.size - a.size,
+    (a, b) => Number(isStuck(b)) - Number(isStuck(a)) || b.size - a.size,
   );
   for (const queue of queues) ranking.add(queue);
-  return ranking.first.map((queue) => queueNumbers(state, queue.name, wallMs));
+  return ranking.first.map((queue) => {
+    const numbers = queueNumbers(state, queue.name, wallMs);
+    const lengthMs = stalledMsOf(queue.name);
+    if (lengthMs === undefined) return numbers;
+    const job = oldestAttemptOf(queue, wallMs);
+    return { ...numbers, stall: { lengthMs, job: job && { ...job, id: shortened(job.id) } } };
+  });
 }
 
 /** The locks are ranked first, because computing statistics for every lock would take far longer. */

@@ -59,6 +59,14 @@ export const queueReport = object({
    * The items of followed lists that are not yet jobs. Undefined if it follows none, or the node is older than 0.9.0.
    */
   lag: optional(number),
+  /** Only while the queue stands still, and only in a node's report. Since 0.12.0. */
+  stall: optional(
+    object({
+      lengthMs: number,
+      /** The oldest running job. `worker` is a peer's id in a report, and its name in a summary. */
+      job: optional(object({ id: text, worker: text, ageMs: number })),
+    }),
+  ),
 });
 
 /** Statistics of a collection group, without entries. */
@@ -77,7 +85,7 @@ const collectionsReport = object({
   waiting: number,
   /** Both are undefined if the group has no job queues. */
   queueCount: optional(number),
-  /** Some of the `queueCount` queues: those whose jobs have no worker, then those with the most jobs. */
+  /** Some of the `queueCount` queues: those that lack a worker or stand still, then those with the most jobs. */
   queues: optional(list(queueReport)),
   /**
    * Both are undefined unless this member has a gateway. The first has its own totals, and the second is the group's.

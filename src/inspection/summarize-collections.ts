@@ -1,4 +1,4 @@
-import type { CollectionsReport, LockReport } from "./node-report-schema.ts";
+import type { CollectionsReport, LockReport, QueueReport } from "./node-report-schema.ts";
 
 /** Statistics of a collection group. */
 export interface CollectionsSummary extends Omit<CollectionsReport, "locks" | "gateway"> {
@@ -48,9 +48,25 @@ export function summarizeCollections(
     ...numbers,
     ...summarizeGateways(views, nameOf),
     listed: [...listed].sort((a, b) => (a.name < b.name ? -1 : 1)),
-    ...(queues && { queueCount, queues: [...queues].sort((a, b) => (a.name < b.name ? -1 : 1)) }),
+    ...(queues && { queueCount, queues: withStalls(queues, views, nameOf).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     locks: locks.map((lock) => ({ ...lock, holder: nameOf(lock.holder), sinceMs: times.get(keyOf(lock)) as number })),
   };
+}
+
+/** A member that has restarted, or runs 0.11.0, does not know of a stall, so each queue gets the longest one reported. */
+function withStalls(
+  queues: readonly QueueReport[],
+  views: readonly MemberView[],
+  nameOf: (id: string) => string,
+): QueueReport[] {
+  const stalled = views.flatMap(({ collections }) => collections?.queues ?? []).filter(({ stall }) => stall);
+  return queues.map(({ stall: _own, ...queue }) => {
+    const stalls = stalled.flatMap(({ name, stall }) => (name === queue.name && stall) || []);
+    const [longest] = stalls.sort((a, b) => b.lengthMs - a.lengthMs);
+    if (longest === undefined) return queue;
+    const { lengthMs, job } = longest;
+    return { ...queue, stall: { lengthMs, job: job && { ...job, worker: nameOf(job.worker) } } };
+  });
 }
 
 function summarizeGateways(views: readonly MemberView[], nameOf: (id: string) => string) {

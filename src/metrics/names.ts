@@ -237,6 +237,16 @@ export const METRICS = {
     "group, queue",
     "Time since the oldest waiting job first became due, or 0. Omits delayed jobs.",
   ),
+  queueOldestRunning: gauge(
+    "queue_oldest_running_seconds",
+    "group, queue",
+    "Time since the oldest running attempt started, or 0.",
+  ),
+  queueStalled: gauge(
+    "queue_stalled_seconds",
+    "group, queue",
+    "How long due jobs have waited while no attempt ended or saved progress. 0 below three minutes.",
+  ),
   queueLag: gauge(
     "queue_lag_items",
     "group, queue",

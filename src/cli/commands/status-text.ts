@@ -27,6 +27,7 @@ const AWAITED_MAX = 3;
 /** `--json` has more of a group's commands, and more locks. */
 const COMMANDS_MAX = 20;
 const LOCKS_MAX = 20;
+const STALL_COLUMNS = ["STALLED QUEUE", "FOR", "OLDEST RUNNING JOB", "WORKER", "RUNNING FOR"];
 const LOCK_COLUMNS = ["LOCK", "KEY", "HOLDER", "HELD AT LEAST", "WAITING"];
 const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
@@ -73,6 +74,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   if (databases.length > 0) parts.push(table([["DATABASE", "SIZE", "COPYING TO"], ...databases]));
   const { queues, unlisted } = queuesOf(groups);
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
+  if (queues.some(({ stall }) => stall !== undefined)) parts.push(stallTable(queues));
   if (groups.some(({ collections }) => (collections?.waiting ?? 0) > 0)) parts.push(lockTable(groups, atMs));
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (streams.length > 0) parts.push(streamTable(streams));
@@ -167,6 +169,15 @@ export function queueTable(queues: readonly QueueReport[]): string {
   ]);
   const titles = ["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())];
   return table([hasLag ? [...titles, "LAG"] : titles, ...rows]);
+}
+
+function stallTable(queues: readonly QueueReport[]): string {
+  const rows = queues.flatMap(({ name, stall }) => {
+    if (stall === undefined) return [];
+    const { lengthMs, job } = stall;
+    return [[name, lengthOf(lengthMs), ...(job === undefined ? ["none"] : [job.id, job.worker, lengthOf(job.ageMs)])]];
+  });
+  return table([STALL_COLUMNS, ...rows]);
 }
 
 /** The locks with the most waiters. Nodes cut their lists too, but report the total of waiting calls. */

@@ -2,9 +2,16 @@ import type { ProblemReporter } from "../../env/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
 import type { AttemptMonitor } from "./attempt-monitor.ts";
+import type { QueueStalls } from "./queue-stalls.ts";
 import type { StoppedSchedule } from "./task-host.ts";
 
-export const QUEUE_PROBLEMS = ["failed-jobs", "queue-failing", "queue-full", "schedule-stopped"] as const;
+export const QUEUE_PROBLEMS = [
+  "failed-jobs",
+  "queue-failing",
+  "queue-full",
+  "queue-stalled",
+  "schedule-stopped",
+] as const;
 export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
 
 /**
@@ -28,6 +35,7 @@ export interface QueueProblemsOptions {
   readonly limits: ReadonlyMap<string, number>;
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
   readonly attempts: AttemptMonitor;
+  readonly stalls: QueueStalls;
 }
 
 /**
@@ -46,6 +54,7 @@ export class QueueProblems {
     "failed-jobs": NONE,
     "queue-failing": NONE,
     "queue-full": NONE,
+    "queue-stalled": NONE,
     "schedule-stopped": NONE,
   };
 
@@ -59,11 +68,14 @@ export class QueueProblems {
 
   /** Called once per second while the member is online. */
   check(state: CollectionsState): void {
-    const { problems, attempts } = this.#options;
+    const { problems, attempts, stalls } = this.#options;
     const failing = attempts.check(state);
+    const stalled = stalls.check(state);
+    for (const name of failing) stalled.delete(name);
     if (state.queues.size === 0) return this.stop();
     for (const [name, text] of this.#replace("queue-failing", this.#failingQueues(failing)))
       problems.begin("queue-failing", name, text);
+    for (const [name, text] of this.#replace("queue-stalled", stalled)) problems.begin("queue-stalled", name, text);
     for (const [name, text] of this.#replace("failed-jobs", this.#failedJobs(state)))
       problems.begin("failed-jobs", name, text);
     for (const [name, text] of this.#replace("queue-full", this.#fullQueues(state)))

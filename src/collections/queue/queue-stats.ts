@@ -1,4 +1,5 @@
 import { LIMITS } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { JOB_STATES, type JobState, lagOf, type QueueCollection } from "../state/queue/index.ts";
 import { QUEUE_PROBLEMS, type QueueProblem, type QueueProblems } from "./queue-problems.ts";
@@ -32,6 +33,27 @@ export function queueNumbers(group: CollectionsState, name: string, wallMs: numb
   };
 }
 
+/** For how long a queue has stood still. Undefined if it has not. */
+export type StalledMsOf = (queue: string) => number | undefined;
+
+/** A running attempt. `id` is that of its job. */
+export type RunningAttempt = Readonly<{ id: string; worker: PeerId; ageMs: number }>;
+
+/** @param peer - counts only the attempts of this node's workers */
+export function oldestAttemptOf(
+  queue: QueueCollection | undefined,
+  wallMs: number,
+  peer?: PeerId,
+): RunningAttempt | undefined {
+  let oldest: RunningAttempt | undefined;
+  for (const { id, attempt } of queue?.indexes.running.leading(() => true) ?? []) {
+    if (attempt === undefined || (peer !== undefined && attempt.peer !== peer)) continue;
+    const ageMs = Math.max(0, Math.floor(wallMs) - attempt.startedAtMs);
+    if (oldest === undefined || ageMs > oldest.ageMs) oldest = { id, worker: attempt.peer, ageMs };
+  }
+  return oldest;
+}
+
 /** True if jobs or the items of a followed list are waiting, but there is no worker to take them. */
 export function lacksWorker(state: CollectionsState, queue: QueueCollection): boolean {
   const { indexes, isPaused } = queue;
@@ -42,6 +64,10 @@ export function lacksWorker(state: CollectionsState, queue: QueueCollection): bo
 export interface QueueStats extends QueueNumbers {
   /** How this node's attempts have ended. */
   readonly attempts: Readonly<{ done: number; failed: number }>;
+  /** For how long it has stood still, or 0. */
+  readonly stalledMs: number;
+  /** The age of its oldest running attempt, or 0. */
+  readonly oldestRunningMs: number;
   /** 1 for each advisory problem that this node reports for it. */
   readonly problems: Readonly<Record<QueueProblem, number>>;
 }
@@ -66,13 +92,20 @@ export class QueueMeter {
     this.#assignLabel(queue)[result]++;
   }
 
-  read(state: CollectionsState, problems: Pick<QueueProblems, "has">, wallMs: number): readonly QueueStats[] {
+  read(
+    state: CollectionsState,
+    problems: Pick<QueueProblems, "has">,
+    stalledMsOf: StalledMsOf,
+    wallMs: number,
+  ): readonly QueueStats[] {
     const { queues } = state;
     for (const name of this.#labeled.keys()) if (!queues.has(name)) this.#labeled.delete(name);
     for (const name of queues.keys()) this.#assignLabel(name);
     const statsOf = (name: string, attempts: Attempts): QueueStats => ({
       ...queueNumbers(state, name, wallMs),
       attempts,
+      stalledMs: stalledMsOf(name) ?? 0,
+      oldestRunningMs: oldestAttemptOf(queues.get(name), wallMs)?.ageMs ?? 0,
       problems: byProblem((code) => Number(problems.has(code, name))),
     });
     const labeled = Array.from(this.#labeled, ([name, attempts]) => statsOf(name, attempts));
@@ -104,6 +137,8 @@ function sumOf(a: QueueStats, b: QueueStats): QueueStats {
     oldestWaitingMs: Math.max(a.oldestWaitingMs ?? 0, b.oldestWaitingMs ?? 0),
     lag: (a.lag ?? 0) + (b.lag ?? 0),
     attempts: a.attempts,
+    stalledMs: Math.max(a.stalledMs, b.stalledMs),
+    oldestRunningMs: Math.max(a.oldestRunningMs, b.oldestRunningMs),
     problems: byProblem((code) => Math.max(a.problems[code], b.problems[code])),
   };
 }

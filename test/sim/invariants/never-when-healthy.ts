@@ -4,6 +4,7 @@ import type { ProblemCode } from "../../../src/env/index.ts";
 export const NEVER_WHEN_HEALTHY: readonly ProblemCode[] = [
   "heap-full",
   "queue-failing",
+  "queue-stalled",
   "clock-jumped",
   "timers-late",
   "timers-held",

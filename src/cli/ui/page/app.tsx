@@ -17,6 +17,7 @@ import { Problems } from "./problems.tsx";
 import { Queues } from "./queues.tsx";
 import { RelayedLinks } from "./relayed-links.tsx";
 import { Services } from "./services.tsx";
+import { StalledQueues } from "./stalled-queues.tsx";
 import { Streams } from "./streams.tsx";
 import { Verdict } from "./verdict.tsx";
 
@@ -53,6 +54,7 @@ function App() {
             <RelayedLinks {...clusterStatus} />
             <Admissions {...clusterStatus} />
             <Queues {...clusterStatus} />
+            <StalledQueues {...clusterStatus} />
             <Services {...clusterStatus} />
             <Gateways {...clusterStatus} />
             <Streams {...clusterStatus} />

@@ -40,6 +40,9 @@ export type SeenLock = Readonly<Pick<Lock, "key" | "changedAt">> & {
   readonly waiters: ReadonlyMap<string, LockClaim>;
 };
 
+/** The command that made a claim wait, and the group's time then. */
+type WaitStart = Readonly<{ position: number; timeMs: number }>;
+
 /** A lock as it was at one moment, for snapshots. */
 interface LockItem extends Pick<Lock, "key" | "changedAt"> {
   readonly holders: readonly LockClaim[];
@@ -52,6 +55,7 @@ export class LockCollection implements Collection {
   readonly name: string;
   changedAt = 0;
   readonly #locks = new KeyMap<Lock>();
+  readonly #waitStarts = new WeakMap<LockClaim, WaitStart>();
 
   constructor(name: string) {
     this.name = name;
@@ -73,6 +77,11 @@ export class LockCollection implements Collection {
     let count = 0;
     for (const { waiters } of this.#locks.values()) count += waiters.size;
     return count;
+  }
+
+  /** For monitoring. It is not replicated, so it is undefined for a claim that came from a snapshot. */
+  waitingSince(waiter: LockClaim): WaitStart | undefined {
+    return this.#waitStarts.get(waiter);
   }
 
   /** The lock's holders, in order of acquisition. */
@@ -119,6 +128,7 @@ export class LockCollection implements Collection {
     store.onChange(this, { after: claim });
     store.onTimed(this.name, key, claim);
     this.#grantToWaiters(store, lock);
+    if (lock.waiters.size > 0) this.#waitStarts.set(claim, { position: store.position, timeMs: store.timeMs });
   }
 
   /**

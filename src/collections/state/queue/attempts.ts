@@ -119,6 +119,7 @@ function start(edit: QueueEdit, known: JobRecord, attempt: StoredAttempt, index:
 
 export function releaseSlot(edit: QueueEdit, slot: SlotRecord): void {
   edit.put(slot, undefined);
+  edit.queue.movedAt = edit.store.position;
   if (slot.lane !== undefined) edit.updateLane(slot.lane, { running: -1, isFull: false });
 }
 
