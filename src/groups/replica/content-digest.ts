@@ -8,7 +8,7 @@ import { kindOf } from "../machine/plain/plain-kinds.ts";
 /** Work that can pause after each small step. */
 export type Steps<Result> = Generator<void, Result, void>;
 
-const VALUES_PER_STEP = 64;
+export const VALUES_PER_STEP = 64;
 /** Node hashes a longer text faster than a loop does. */
 const SHORT_TEXT_MAX = 512;
 /** Only containers below this depth are checked for a cycle, because every cycle reaches it. */
