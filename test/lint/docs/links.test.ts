@@ -1,6 +1,6 @@
 // Every page of the manual, as a reader meets it: links lead somewhere, and lines fit an editor.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { ROOT } from "../../support/root.ts";
@@ -13,6 +13,16 @@ describe("the pages of the manual", () => {
   it("have links that lead to a file, and to a heading in it", () => {
     ok(pages.size > 20);
     deepEqual(brokenLinks(pages), []);
+  });
+
+  it("have such links in the READMEs of the tests and benchmarks too", () => {
+    const inTests = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
+      .map((path) => `test/${path.replaceAll("\\", "/")}`)
+      .filter((path) => path.endsWith("/README.md"));
+    const readmes = [...inTests, "bench/README.md"].map(
+      (path) => [path, readFileSync(join(ROOT, path), "utf8")] as const,
+    );
+    deepEqual(brokenLinks(new Map(readmes)), []);
   });
 
   it(`have lines of at most ${LINE_CHARACTERS_MAX} characters`, () => {

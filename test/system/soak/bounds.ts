@@ -1,4 +1,4 @@
-// How much a trough may rise. docs/operating/limits.md states the same bounds.
+// How much a trough may rise. README.md states the same bounds.
 export const MIB = 2 ** 20;
 
 /** On top of what the logs have gained. These do not depend on the length of the run, so a longer one finds a smaller leak. */
