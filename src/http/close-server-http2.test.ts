@@ -2,9 +2,11 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, createSecureServer, createServer, type Http2Server } from "node:http2";
 import { type AddressInfo, connect as connectTcp, createServer as createTcpServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it, type TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
+import { build } from "esbuild";
 import { Certificate } from "../../test/support/access/authority.ts";
 import { closeServer } from "./close-server.ts";
 
@@ -147,6 +149,21 @@ describe("`closeServer` with HTTP/2", { concurrency: true, timeout: 60_000 }, ()
     response.end("last");
     match(await text(busy), /\r\nConnection: close\r\n.*last$/s);
     await closed;
+  });
+
+  it("closes a session that connected before this copy of the package was loaded, and records it only once", async (t) => {
+    const { server, open } = await start(t, "TLS");
+    const session = await open();
+    const listeners = server.listenerCount("secureConnection");
+    const { outputFiles } = await build({
+      entryPoints: [join(import.meta.dirname, "close-server.ts")],
+      ...{ bundle: true, write: false, platform: "node", format: "esm" },
+    });
+    const source = Buffer.from(outputFiles?.[0]?.contents ?? []).toString("base64");
+    const copy: { closeServer: typeof closeServer } = await import(`data:text/javascript;base64,${source}`);
+    const later = await open();
+    equal(server.listenerCount("secureConnection"), listeners);
+    await Promise.all([once(session, "goaway"), once(later, "goaway"), copy.closeServer(server, NO_TIMEOUT)]);
   });
 
   it("closes a session whose TLS handshake ends after the call", async (t) => {

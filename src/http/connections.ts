@@ -1,32 +1,14 @@
-import { subscribe } from "node:diagnostics_channel";
 import type { ServerResponse } from "node:http";
 import type { Http2Session } from "node:http2";
 import type { Server, Socket } from "node:net";
+import { tlsSocketsOf } from "./tls-sockets.ts";
 
 /** Node's HTTP server sets these fields. An upgraded connection has no parser. */
 export type HttpConnection = Socket & { server?: Server; parser?: unknown; _httpMessage?: ServerResponse | null };
 type ParserList = { all?(): { socket: HttpConnection | null }[] };
 
-const TLS_SOCKETS = new WeakMap<Server, Set<HttpConnection>>();
-
-// Before Node 24, nothing leads from an HTTP/2 server to its TLS sockets, so they are recorded as they connect.
-subscribe("net.server.socket", (message) => {
-  const { server } = (message as { socket: HttpConnection }).socket;
-  if (server && isHttp2(server)) trackTlsSockets(server);
-});
-
 export function isHttp2(server: Server): boolean {
   return "updateSettings" in server;
-}
-
-function trackTlsSockets(server: Server): void {
-  if (TLS_SOCKETS.has(server)) return;
-  const sockets = new Set<HttpConnection>();
-  TLS_SOCKETS.set(server, sockets);
-  server.on("secureConnection", (socket: HttpConnection) => {
-    sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket));
-  });
 }
 
 /**
@@ -39,7 +21,7 @@ export function connectionsOf(server: Server): HttpConnection[] {
   const parsers = hiddenField<ParserList>(server, "http.server.connections")?.all?.() ?? [];
   const handles: HttpConnection[] = Reflect.get(process, "_getActiveHandles")?.call(process) ?? [];
   const ofBun = hiddenField<Set<HttpConnection>>(server, "http.server.trackedConnections") ?? [];
-  const recorded = TLS_SOCKETS.get(server) ?? [];
+  const recorded: Iterable<HttpConnection> = tlsSocketsOf(server);
   const sockets = new Set([...parsers.flatMap(({ socket }) => socket ?? []), ...handles, ...ofBun, ...recorded]);
   return [...sockets].filter((socket) => socket.server === server && !socket.destroyed);
 }
