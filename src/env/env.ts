@@ -66,8 +66,11 @@ export interface Env {
    * memory is never short.
    */
   readonly isMemoryShort?: () => boolean;
-  /** Undefined in the simulator, Bun and Deno. */
-  readonly heapUsage?: (() => HeapUsage) | undefined;
+  /**
+   * Measures the heap after each full garbage collection until `signal` aborts, and returns a function that reads the
+   * latest result. Undefined in the simulator, Bun and Deno.
+   */
+  readonly watchHeap?: ((signal: AbortSignal) => () => HeapUsage) | undefined;
   /** Grows by the time that the monotonic clock misses while the host sleeps. Only differences have a meaning. */
   readonly suspendedMs?: () => number;
 }

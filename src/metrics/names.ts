@@ -53,7 +53,11 @@ export const METRICS = {
     "Largest clock offset from a connected peer. Above 50 s, the nodes reject each other.",
   ),
   heapUsed: gauge("heap_used_bytes", "", "Heap that this process used after its last full garbage collection."),
-  heapLimit: gauge("heap_limit_bytes", "", "Heap size at which this process crashes. `--max-old-space-size` sets it."),
+  heapLimit: gauge(
+    "heap_limit_bytes",
+    "",
+    "Limit of this process's heap, which `--max-old-space-size` sets. It can crash from 80% of that.",
+  ),
 
   peersWithoutFirstSecret: gauge(
     "peers_without_first_secret",

@@ -1,4 +1,4 @@
-import type { Env, ProblemReporter } from "../env/index.ts";
+import type { Env, HeapUsage, ProblemReporter } from "../env/index.ts";
 
 /**
  * The problem starts at the share `from`, and lasts down to `until`. It starts early because V8 may let the heap grow
@@ -14,20 +14,30 @@ const MIB = 1024 * 1024;
  * is not enough, because what it kept may have become garbage since.
  */
 export class HeapMonitor {
-  readonly #env: Pick<Env, "clock" | "heapUsage">;
+  readonly #env: Pick<Env, "clock" | "watchHeap">;
   readonly #problems: ProblemReporter;
+  #readUsage: (() => HeapUsage) | undefined;
   #collections = 0;
   #shortSinceMs: number | undefined;
   #isReported = false;
 
-  constructor(env: Pick<Env, "clock" | "heapUsage">, problems: ProblemReporter) {
+  constructor(env: Pick<Env, "clock" | "watchHeap">, problems: ProblemReporter) {
     this.#env = env;
     this.#problems = problems;
   }
 
+  /** Undefined before `start`, and if the runtime does not report its heap. */
+  get usage(): HeapUsage | undefined {
+    return this.#readUsage?.();
+  }
+
+  start(signal: AbortSignal): void {
+    this.#readUsage = this.#env.watchHeap?.(signal);
+  }
+
   /** Called once per second. */
   check(): void {
-    const heap = this.#env.heapUsage?.();
+    const heap = this.usage;
     if (heap === undefined || heap.collections === this.#collections) return;
     const { usedBytes, limitBytes, collections } = heap;
     this.#collections = collections;
@@ -42,9 +52,10 @@ export class HeapMonitor {
     if (nowMs - this.#shortSinceMs < CONFIRM_AFTER_MS) return;
     this.#isReported = true;
     const usage = `${Math.round(usedBytes / MIB)} of its ${Math.round(limitBytes / MIB)} MiB of heap`;
-    const text = `this process uses ${usage} after garbage collection, and crashes when the heap is full`;
+    const text = `this process uses ${usage} after garbage collection, and can crash before the heap is full`;
     const fix =
-      "delete data that you no longer need, or restart one node at a time with a higher `--max-old-space-size`";
+      "delete data that you no longer need, or restart one node at a time with a higher `--max-old-space-size`, " +
+      "or `--max-old-space-size-percentage` if you set that";
     this.#problems.begin("heap-full", "", `${text}: ${fix}`, { fields: { usedBytes, limitBytes }, isLoggedOnce: true });
   }
 }

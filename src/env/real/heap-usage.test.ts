@@ -5,7 +5,8 @@ import { promisify } from "node:util";
 
 test("the heap's usage counts what a collection has kept, and no garbage, against the limit of the flag", async () => {
   const program = `
-    import { heapUsage } from ${JSON.stringify(new URL("./heap-usage.ts", import.meta.url).href)};
+    import { watchHeap } from ${JSON.stringify(new URL("./heap-usage.ts", import.meta.url).href)};
+    const heapUsage = watchHeap(new AbortController().signal);
     async function collect() {
       const { collections } = heapUsage();
       gc();

@@ -4,7 +4,7 @@ import { performance } from "node:perf_hooks";
 import { memoryUsage, versions } from "node:process";
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { type Clock, clockOf, type Env } from "../env.ts";
-import { heapUsage } from "./heap-usage.ts";
+import { watchHeap } from "./heap-usage.ts";
 import { isMemoryShort } from "./memory-pressure.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
 
@@ -62,7 +62,7 @@ export function realEnv(): Env {
     after: (delayMs, callback) => new SystemTimer(system, delayMs, callback),
     compute: (job) => job(),
     isMemoryShort,
-    heapUsage: isNodeRuntime() ? heapUsage : undefined,
+    watchHeap: isNodeRuntime() ? watchHeap : undefined,
     suspendedMs,
   };
 }

@@ -15,7 +15,7 @@ scenario(
   "a heap is reported once later collections confirm that it is short, until well below that mark",
   async (nodes) => {
     const heap = { usedBytes: 0, limitBytes: 100 * MIB, collections: 0 };
-    Object.assign(nodes.world.env("ada"), { heapUsage: () => heap });
+    Object.assign(nodes.world.env("ada"), { watchHeap: () => () => heap });
     await nodes.start("ada");
     const collect = async (usedMib: number, thenMs: number): Promise<void> => {
       Object.assign(heap, { usedBytes: usedMib * MIB, collections: heap.collections + 1 });
