@@ -1,5 +1,5 @@
 import { type Env, MosaikError, onceAborted, type Timer } from "../../env/index.ts";
-import { restAfterThrowMs } from "../../groups/index.ts";
+import { isReasonLost, restAfterThrowMs } from "../../groups/index.ts";
 
 /** The reports that one process runs concurrently. */
 export const REPORTS_MAX = 100;
@@ -149,7 +149,7 @@ export class CommandPacer {
       speedUp();
       return "executed";
     } catch (cause) {
-      if (MosaikError.is(cause, "command-rejected")) speedUp();
+      if (MosaikError.is(cause, "command-rejected") && !isReasonLost(cause)) speedUp();
       if (!MosaikError.is(cause, "command-failed")) throw cause;
       const nowMs = this.#nowMs;
       const untilMs = nowMs + restAfterThrowMs(nowMs - startMs);

@@ -1,5 +1,12 @@
 import { backoffMs, MosaikError, tryWithin, withTimeout } from "../../env/index.ts";
-import { type AnyMachine, DRAINS_QUEUE, type Group, type GroupInternals, tagOf } from "../../groups/index.ts";
+import {
+  type AnyMachine,
+  DRAINS_QUEUE,
+  type Group,
+  type GroupInternals,
+  isReasonLost,
+  tagOf,
+} from "../../groups/index.ts";
 import { withLazyKey } from "../queue/lazy-key.ts";
 import type { QueueParts } from "../queue/options.ts";
 import type { Job, JobFailure } from "../queue/types.ts";
@@ -114,8 +121,9 @@ export class JobReporter {
       command = onEnd(this.#endOf(report));
       return command === undefined ? "executed" : await this.#executePaced(report, job, command, stop);
     } catch (cause) {
-      if (signal.aborted || (command !== undefined && MosaikError.is(cause, ...UNAVAILABLE)))
-        throw report.postpone(RETRY_MS);
+      // If the reason was lost, the next try shows whether the command throws or is rejected.
+      const isUndecided = MosaikError.is(cause, ...UNAVAILABLE) || isReasonLost(cause);
+      if (signal.aborted || (command !== undefined && isUndecided)) throw report.postpone(RETRY_MS);
       if (command !== undefined && MosaikError.is(cause, "command-rejected")) {
         this.#warnings.warn({ ...fields, reason: cause.details.reason }, "the command of `onEnd` was rejected");
         return "executed";

@@ -1,4 +1,4 @@
-import { type GroupState, type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
+import { type GroupState, isBranded, type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { notAllowed } from "../peers/role-permissions.ts";
 
@@ -123,15 +123,24 @@ export function resultUnavailable(position: number): MosaikError {
   });
 }
 
+/** An application may throw `Rejection("unknown")` itself, so the reason does not identify a lost one. */
+const LOST_REASON = Symbol.for("mosaik.lost-reason");
+
 /**
  * The error of a command that was rejected or failed, if its reason is lost. Only the replica that applied it for its
  * caller knew the reason.
  */
 export function rejectedWithoutReason(position: number, count: number): MosaikError {
   const text = `the state machine rejected the command at position ${position}; the reason is no longer known`;
-  return mosaikError("command-rejected", text, {
+  const error = mosaikError("command-rejected", text, {
     outcome: count === 1 ? "not-applied" : "applied",
     details: { reason: "unknown" },
     hidden: { data: undefined },
   });
+  return Object.defineProperty(error, LOST_REASON, { value: true });
+}
+
+/** True for an error of `rejectedWithoutReason`. Unlike a `Rejection` it is not final, because the command may have thrown. */
+export function isReasonLost(error: unknown): boolean {
+  return isBranded(error, LOST_REASON);
 }
