@@ -665,6 +665,8 @@ tests:
         values: "1x6 0x2"
       - series: 'mosaik_queue_problem{network="shop",group="orders",queue="reports",instance="a",problem="schedule-stopped"}'
         values: "1x6 0x2"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",queue="digests",instance="a",problem="schedule-abandoned"}'
+        values: "1x6 0x2"
     alert_rule_test:
       - eval_time: 6m
         alertname: MosaikFailedJobsPileUp
@@ -690,6 +692,14 @@ tests:
               summary: "A schedule in queue reports of orders has stopped"
               description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
       - { eval_time: 8m, alertname: MosaikScheduleStopped, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikScheduleAbandoned
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: digests, severity: warning }
+            exp_annotations:
+              summary: "No member runs a schedule in queue digests of orders"
+              description: "It adds no jobs, and `mosaik status` names it. Call `schedule` at every start. Remove the schedule only if it is obsolete."
+      - { eval_time: 8m, alertname: MosaikScheduleAbandoned, exp_alerts: [] }
 
   - name: a changed history, a custom snapshot that varies, and a leader's task that has stopped
     interval: 1m

@@ -64,7 +64,14 @@ test("the queues of a hidden group are left out, and queues are read once per sc
     attempts: { done: 0, failed: 0 },
     stalledMs: 0,
     oldestRunningMs: 0,
-    problems: { "failed-jobs": 0, "queue-failing": 0, "queue-full": 0, "queue-stalled": 0, "schedule-stopped": 0 },
+    problems: {
+      "failed-jobs": 0,
+      "queue-failing": 0,
+      "queue-full": 0,
+      "queue-stalled": 0,
+      "schedule-abandoned": 0,
+      "schedule-stopped": 0,
+    },
   };
   const metrics = metricsWith({ stats, statsOfEach: new Map() });
   metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockStats: [] }, () => {

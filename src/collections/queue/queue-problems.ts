@@ -1,6 +1,7 @@
-import type { ProblemReporter } from "../../env/index.ts";
+import { DEPLOY_QUIET_MS, type ProblemReporter } from "../../env/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
+import type { AbandonedSchedules } from "./abandoned-schedules.ts";
 import type { AttemptMonitor } from "./attempt-monitor.ts";
 import type { QueueStalls } from "./queue-stalls.ts";
 import type { StoppedSchedule } from "./task-host.ts";
@@ -10,6 +11,7 @@ export const QUEUE_PROBLEMS = [
   "queue-failing",
   "queue-full",
   "queue-stalled",
+  "schedule-abandoned",
   "schedule-stopped",
 ] as const;
 export type QueueProblem = (typeof QUEUE_PROBLEMS)[number];
@@ -34,6 +36,7 @@ export interface QueueProblemsOptions {
   /** The `maxBytes` of the queues, as this process has defined them. */
   readonly limits: ReadonlyMap<string, number>;
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
+  readonly abandonedSchedules: AbandonedSchedules;
   readonly attempts: AttemptMonitor;
   readonly stalls: QueueStalls;
 }
@@ -55,6 +58,7 @@ export class QueueProblems {
     "queue-failing": NONE,
     "queue-full": NONE,
     "queue-stalled": NONE,
+    "schedule-abandoned": NONE,
     "schedule-stopped": NONE,
   };
 
@@ -80,6 +84,8 @@ export class QueueProblems {
       problems.begin("failed-jobs", name, text);
     for (const [name, text] of this.#replace("queue-full", this.#fullQueues(state)))
       problems.begin("queue-full", name, text);
+    for (const [name, text] of this.#replace("schedule-abandoned", this.#abandonedSchedules(state)))
+      problems.begin("schedule-abandoned", name, text, { quietMs: DEPLOY_QUIET_MS, isLoggedOnce: true });
     for (const [name, text] of this.#replace("schedule-stopped", this.#stoppedSchedules(state)))
       problems.begin("schedule-stopped", name, text);
   }
@@ -145,6 +151,18 @@ export class QueueProblems {
         name,
         `${text}: add workers, delete failed jobs that you will not retry, or raise the queue's \`maxBytes\``,
       );
+    }
+    return messages;
+  }
+
+  #abandonedSchedules(state: CollectionsState): Map<string, string> {
+    const { group, abandonedSchedules } = this.#options;
+    const messages = new Map<string, string>();
+    for (const [queue, { id, count }] of abandonedSchedules.check(state)) {
+      const others = count === 1 ? "" : ` and ${count - 1} more`;
+      const text = `no member runs the schedule \`${id}\`${others} in queue \`${queue}\` of group \`${group}\`, so no jobs are added`;
+      const remove = `mosaik jobs unschedule ${shellWord(`${group}/${queue}`)} ${shellWord(id)}`;
+      messages.set(queue, `${text}: call \`schedule\` at every start. Only if it is obsolete, run \`${remove}\``);
     }
     return messages;
   }
