@@ -424,7 +424,7 @@ tests:
           - exp_labels: { network: shop, group: ledger, instance: b, severity: warning }
             exp_annotations:
               summary: "Database ledger uses 90% of its disk space on b"
-              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove files outside `dataDir` from it, or delete rows."
+              description: "At 100%, this node's writes that add data fail. Enlarge its volume, or remove files outside `dataDir` from it. Delete rows only if `mosaik status` blames the database."
       - { eval_time: 21m, alertname: MosaikDatabaseVolumeFull, exp_alerts: [] }
 
   - name: a volume has no space left for its database
@@ -439,7 +439,7 @@ tests:
           - exp_labels: { network: shop, group: ledger, instance: a, severity: warning }
             exp_annotations:
               summary: "Database ledger uses 100% of its disk space on a"
-              description: "At 100%, this node's writes that add data fail. Enlarge its volume, remove files outside `dataDir` from it, or delete rows."
+              description: "At 100%, this node's writes that add data fail. Enlarge its volume, or remove files outside `dataDir` from it. Delete rows only if `mosaik status` blames the database."
 
   - name: a ticket of an hour is not renewed for a while, and a short one always is
     interval: 1m

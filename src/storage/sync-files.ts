@@ -21,6 +21,8 @@ export interface SyncFiles {
   sync(): void;
   /** The free space of the folder's volume, if it is known. Never throws. */
   freeBytes?(): number | undefined;
+  /** The space that all files on that volume take, if it is known. Never throws. */
+  usedBytes?(): number | undefined;
 }
 
 /** A folder on a simulated disk, as one process sees it. */

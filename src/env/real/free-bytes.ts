@@ -7,3 +7,8 @@ export function freeBytesOf({ bavail, blocks, bsize, frsize }: VolumeStats): num
   // (nodejs/node#62277).
   return blocks > 0 ? bavail * (frsize || bsize) : undefined;
 }
+
+/** The disk space that files take. */
+export function usedBytesOf(stats: VolumeStats & { readonly bfree: number }): number | undefined {
+  return freeBytesOf({ ...stats, bavail: stats.blocks - stats.bfree });
+}

@@ -1,7 +1,7 @@
 /** The files of a database in the data directory. */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import { freeBytesOf } from "../../env/index.ts";
+import { freeBytesOf, usedBytesOf } from "../../env/index.ts";
 import type { SyncFile, SyncFiles } from "../../storage/index.ts";
 
 export function folderFiles(folder: string): SyncFiles {
@@ -19,14 +19,17 @@ export function folderFiles(folder: string): SyncFiles {
       if (!areParentsSynced) for (const parent of ["..", "../.."]) syncFolder(`${folder}/${parent}`);
       areParentsSynced = true;
     },
-    freeBytes() {
-      try {
-        return freeBytesOf(fs.statfsSync(folder));
-      } catch {
-        return undefined;
-      }
-    },
+    freeBytes: () => measureVolume(folder, freeBytesOf),
+    usedBytes: () => measureVolume(folder, usedBytesOf),
   };
+}
+
+function measureVolume(folder: string, bytesOf: (stats: fs.StatsFs) => number | undefined): number | undefined {
+  try {
+    return bytesOf(fs.statfsSync(folder));
+  } catch {
+    return undefined;
+  }
 }
 
 /** Opens an existing file for reading. */

@@ -13,12 +13,17 @@ const JOURNAL = { bytesMax: 16 * MIB, shareOfReserve: 1 / 4 };
 const MEASURE_EVERY_BYTES = MIB;
 const CHANGE_SHARE = 0.001;
 
+/** `usedBytes` counts all files on the volume. */
+export type VolumeUse = Readonly<{ freeBytes: number; usedBytes: number | undefined }>;
+
 export class VolumeSpace {
   /**
    * For the file, and for what one write needs while it runs. Undefined in memory, and if the system does not report
    * it.
    */
   bytes: number | undefined;
+  /** Measured together with `bytes`. */
+  use: VolumeUse | undefined;
   /** A checkpoint is due beyond this. */
   journalBytesMax: number = JOURNAL.bytesMax;
   readonly #files: SyncFiles;
@@ -33,7 +38,10 @@ export class VolumeSpace {
 
   /** Small changes do not count, so that an idle database does not wake its host. */
   get hasChanged(): boolean {
-    const [before = 0, now = before] = [this.bytes, this.#current()?.bytes];
+    const current = this.#current();
+    // Within the reserve, the space stays 0 while the volume fills.
+    const [before = 0, now = before] =
+      this.bytes === 0 ? [this.use?.freeBytes, current?.freeBytes] : [this.bytes, current?.bytes];
     return Math.abs(now - before) > Math.max(MIB, CHANGE_SHARE * before);
   }
 
@@ -42,6 +50,7 @@ export class VolumeSpace {
     const current = this.#current();
     if (current === undefined) return;
     this.bytes = current.bytes;
+    this.use = { freeBytes: current.freeBytes, usedBytes: this.#files.usedBytes?.() };
     this.journalBytesMax = Math.min(JOURNAL.bytesMax, JOURNAL.shareOfReserve * current.reserve);
   }
 
@@ -50,11 +59,11 @@ export class VolumeSpace {
     if (this.#commandBytes >= MEASURE_EVERY_BYTES) this.measure();
   }
 
-  #current(): { bytes: number; reserve: number } | undefined {
+  #current(): { bytes: number; reserve: number; freeBytes: number } | undefined {
     const freeBytes = this.#files.freeBytes?.();
     if (freeBytes === undefined) return undefined;
     const available = freeBytes + this.#ownBytes();
     const reserve = Math.min(RESERVE.bytesMax, Math.max(RESERVE.bytesMin, RESERVE.share * available));
-    return { bytes: Math.max(0, Math.floor(available - reserve)), reserve };
+    return { bytes: Math.max(0, Math.floor(available - reserve)), reserve, freeBytes };
   }
 }

@@ -11,6 +11,9 @@ import type { DatabaseFile } from "../member/database-file.ts";
  * threshold.
  */
 const NEARLY_FULL = { from: 0.8, until: 0.75 } as const;
+const MIB = 1_024 * 1_024;
+/** With less free space, even a `DELETE` may fail, because it is written to the log and the journal. */
+const DELETE_BYTES_MIN = 2 * MIB;
 
 export interface SizeWatchOptions {
   readonly name: string;
@@ -52,7 +55,6 @@ export class SizeWatch implements DatabaseSizes {
     };
   }
 
-  /** The messages have no figure that changes with each write, because every new message is logged. */
   #check(): void {
     const { name, problems } = this.#options;
     const { maxBytes } = this;
@@ -63,11 +65,23 @@ export class SizeWatch implements DatabaseSizes {
         `database \`${name}\` uses most of the ${maxBytes} bytes that \`maxBytes\` allows: delete rows, or raise \`maxBytes\` on all members if their volumes have space`,
       );
     if (this.#updateFullness("storage-low", maxBytes === undefined ? undefined : this.spaceBytes))
-      problems.begin(
-        "storage-low",
-        "",
-        `database \`${name}\` uses most of the space that this node's volume has for it: enlarge the volume, remove other files from it, or delete rows`,
-      );
+      // The figures change with each write, and every new message would be logged.
+      problems.begin("storage-low", "", this.#volumeText(), { isLoggedOnce: true });
+  }
+
+  /** Blames the database only if it has half of the volume's data, because deleting rows would not help otherwise. */
+  #volumeText(): string {
+    const { name, file } = this.#options;
+    const { bytes, journalBytes, volume } = file.stats;
+    const { freeBytes = 0, usedBytes = 0 } = volume ?? {};
+    const sizes = `the database takes ${Math.ceil(bytes / MIB)} MiB, and the volume has ${Math.floor(freeBytes / MIB)} MiB free`;
+    if (2 * (bytes + journalBytes) < usedBytes)
+      return `other files have filled most of this node's volume, which leaves little space for database \`${name}\` (${sizes}): remove files outside \`dataDir\` from it, or enlarge it`;
+    const fix =
+      freeBytes < DELETE_BYTES_MIN
+        ? "enlarge the volume, or remove other files from it"
+        : "enlarge the volume, remove other files from it, or delete rows";
+    return `database \`${name}\` uses most of the space that this node's volume has for it (${sizes}): ${fix}`;
   }
 
   /**

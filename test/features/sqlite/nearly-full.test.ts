@@ -68,6 +68,26 @@ it("the smallest `maxBytes` among a member's open handles counts", () =>
     deepEqual(state(), [0, 8 * MIB]);
   }));
 
+it("a volume that other files have filled is not blamed on the database", () =>
+  withDatabase({ migrations, members: 1 }, async (cluster) => {
+    const [ada] = cluster.nodes;
+    const volume = { freeBytes: 10 * MIB, usedBytes: 54 * MIB };
+    const disk = diskOf(cluster, ada);
+    const filesOf = disk.filesOf.bind(disk);
+    const sizes = { freeBytes: () => volume.freeBytes, usedBytes: () => volume.usedBytes };
+    disk.filesOf = (...args) => Object.assign(filesOf(...args), sizes);
+    await ada.restart();
+    await cluster.open(ada).when.online();
+    const blamesOthers =
+      /^other files have filled .*`shop` \(the database takes 1 MiB, and the volume has 10 MiB free\)(?!.*rows)/;
+    await expectProblem(cluster, ada, "storage-low", blamesOthers);
+    Object.assign(volume, { freeBytes: 0, usedBytes: 4_096 });
+    await ada.restart();
+    await cluster.open(ada).when.online();
+    // The database is the cause now, but a `DELETE` would fail.
+    await expectProblem(cluster, ada, "storage-low", /^database `shop` uses most .* has 0 MiB free\)(?!.*rows)/);
+  }));
+
 it("only the member whose volume is nearly full reports it, although it sends no writes", () =>
   withDatabase({ migrations, members: 2 }, async (cluster) => {
     const [[ada, bob], [db]] = [cluster.nodes, cluster.dbs];
