@@ -265,7 +265,11 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   const hasLeader = online.length > 0 || views.some(({ view }) => view.isCatchingUp === true);
   // A leader without a majority steps down a moment later.
   const takesWrites = hasLeader && (leading === undefined || hasMajority);
-  const database = summarizeDatabase(views.map(({ by, view }) => ({ node: names.of(by.id), database: view.database })));
+  const database = summarizeDatabase(
+    views.map(({ by, view }) => ({ id: by.id, database: view.database, diskFreeBytes: by.diskFreeBytes })),
+    leading?.by.id,
+    names.of,
+  );
   return {
     id,
     name: nameIn(views) ?? knownName ?? UniqueId.short(id as UniqueId),

@@ -108,6 +108,8 @@ const databaseReport = object({
   bytes: number,
   /** Only while this member is copying the file from another one. */
   copy: optional(object({ bytes: number, totalBytes: number })),
+  /** Only while a transaction holds the writer lock. See `WriterLockStats`. Since 0.12.0. */
+  writerLock: optional(object({ holder: optional(peerId), heldMs: number, waiters: list(peerId), waiting: number })),
 });
 
 /**

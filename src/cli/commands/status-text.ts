@@ -3,6 +3,7 @@ import type {
   ClusterStatus,
   DatabaseSummary,
   GroupSummary,
+  LockSummary,
   MembershipSummary,
   NodeSummary,
   QueueReport,
@@ -44,6 +45,8 @@ const MARK: Readonly<Record<ClusterStatus["problems"][number]["level"], string>>
   advisory: "▲",
 };
 
+type ListedLock = Omit<LockSummary, "collection"> & { readonly group: GroupSummary; readonly collection?: string };
+
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, clusterStatus: ClusterStatus, atMs: number): string {
   const {
@@ -66,16 +69,11 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
   if (groups.length > 0) parts.push(groupTable(clusterStatus));
-  const databases = databasesOf(groups).map(({ name, bytes, copies }) => [
-    name,
-    sizeOf(bytes),
-    copies.map(copyText).join(", "),
-  ]);
-  if (databases.length > 0) parts.push(table([["DATABASE", "SIZE", "COPYING TO"], ...databases]));
+  if (databasesOf(groups).length > 0) parts.push(databaseTable(groups));
   const { queues, unlisted } = queuesOf(groups);
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
   if (queues.some(({ stall }) => stall !== undefined)) parts.push(stallTable(queues));
-  if (groups.some(({ collections }) => (collections?.waiting ?? 0) > 0)) parts.push(lockTable(groups, atMs));
+  if (groups.some((group) => lockWaitsOf(group) > 0)) parts.push(lockTable(groups, atMs));
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (streams.length > 0) parts.push(streamTable(streams));
   if (nodes.length > 0) parts.push(nodeTable(clusterStatus, atMs));
@@ -141,6 +139,49 @@ export function databasesOf(groups: readonly GroupSummary[]): (DatabaseSummary &
   return groups.flatMap(({ name, database }) => (database === undefined ? [] : [{ name, ...database }]));
 }
 
+function databaseTable(groups: readonly GroupSummary[]): string {
+  const databases = databasesOf(groups);
+  const titles = ["DATABASE", "SIZE", "LEAST DISK FREE", "COPYING TO"];
+  const rows = [
+    titles,
+    ...databases.map((one) => [
+      one.name,
+      sizeOf(one.bytes),
+      freeSpaceText(one.fullestVolume),
+      one.copies.map(copyText).join(", "),
+    ]),
+  ];
+  const hasVolumes = databases.some(({ fullestVolume }) => fullestVolume !== undefined);
+  return table(hasVolumes ? rows : rows.map((row) => row.toSpliced(titles.indexOf("LEAST DISK FREE"), 1)));
+}
+
+/** Such as `12 MiB on bob`. */
+export function freeSpaceText(volume: DatabaseSummary["fullestVolume"]): string {
+  return volume === undefined ? "" : `${sizeOf(volume.freeBytes)} on ${volume.node}`;
+}
+
+/** The locks of all groups, most waiters first. A database's writer lock has no `collection`, and is there only while calls wait. */
+export function locksOf(groups: readonly GroupSummary[], atMs: number): readonly ListedLock[] {
+  return groups
+    .flatMap((group): ListedLock[] => {
+      const { collections, database } = group;
+      if (database?.writerLock === undefined) return (collections?.locks ?? []).map((lock) => ({ ...lock, group }));
+      const { holder, heldMs, waiting } = database.writerLock;
+      return [
+        {
+          group,
+          key: "writer lock",
+          holder: holder ?? "unknown",
+          holders: 1,
+          token: 0,
+          sinceMs: atMs - heldMs,
+          waiting,
+        },
+      ];
+    })
+    .sort((a, b) => b.waiting - a.waiting || a.sinceMs - b.sinceMs || a.token - b.token);
+}
+
 /** Such as `bob (40% of 2.0 GiB)`. */
 export function copyText({ node, bytes, totalBytes }: DatabaseSummary["copies"][number]): string {
   return `${node} (${Math.floor((100 * bytes) / Math.max(1, totalBytes))}% of ${sizeOf(totalBytes)})`;
@@ -182,21 +223,23 @@ function stallTable(queues: readonly QueueReport[]): string {
 
 /** The locks with the most waiters. Nodes cut their lists too, but report the total of waiting calls. */
 function lockTable(groups: readonly GroupSummary[], atMs: number): string {
-  const locks = groups
-    .flatMap(({ name, collections }) => (collections?.locks ?? []).map((lock) => ({ ...lock, group: name })))
+  const locks = locksOf(groups, atMs)
     .filter(({ waiting }) => waiting > 0)
-    .sort((a, b) => b.waiting - a.waiting || a.sinceMs - b.sinceMs)
     .slice(0, LOCKS_MAX);
   const rows = locks.map(({ group, collection, key, holder, holders, sinceMs, waiting }) => [
-    `${group}/${collection}`,
+    collection === undefined ? group.name : `${group.name}/${collection}`,
     key ?? "unknown before mosaik 0.3.0",
     holders > 1 ? `${holder} and ${holders - 1} more` : holder,
     lengthOf(atMs - sinceMs),
     `${waiting}`,
   ]);
-  const total = groups.reduce((sum, { collections }) => sum + (collections?.waiting ?? 0), 0);
+  const total = groups.reduce((sum, group) => sum + lockWaitsOf(group), 0);
   const unlisted = total - locks.reduce((sum, { waiting }) => sum + waiting, 0);
   return table([LOCK_COLUMNS, ...rows]) + (unlisted > 0 ? `\nand ${unlisted} more waiting for other locks` : "");
+}
+
+function lockWaitsOf({ collections, database }: GroupSummary): number {
+  return collections?.waiting ?? database?.writerLock?.waiting ?? 0;
 }
 
 function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: ServiceSummary): readonly string[] {

@@ -1,3 +1,4 @@
+import { describePeer } from "../../discovery/index.ts";
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import type { FileProgress } from "../catch-up/file-source.ts";
 import type { MemberContext } from "../context/member-context.ts";
@@ -12,7 +13,8 @@ import type { MachineFailure } from "../replica/replica.ts";
 /** The next attempt to copy a file has usually failed again by then, if the cause remains. */
 const REJECTED_LASTS_MS = 60_000;
 
-export interface AttachedFileOptions extends Pick<StateFileEvents, "incarnation" | "hasSnapshot" | "onDigest"> {
+export interface AttachedFileOptions
+  extends Pick<StateFileEvents, "incarnation" | "hasSnapshot" | "onDigest" | "sender"> {
   readonly context: MemberContext;
   readonly driver: Pick<RaftDriver, "wake">;
   readonly progress: () => FileProgress | undefined;
@@ -33,6 +35,7 @@ export class AttachedFile {
   constructor(file: StateFile, options: AttachedFileOptions) {
     this.#file = file;
     this.#options = options;
+    const { selfId, directory, knownVoters } = options.context;
     this.runtime = file.attach({
       incarnation: options.incarnation,
       startPosition: startOf(options.incarnation).position,
@@ -41,6 +44,9 @@ export class AttachedFile {
         if (this.#isChecked) options.onDigest(position, digest);
       },
       onChange: () => this.#onChange(),
+      sender: options.sender,
+      describe: (peer) =>
+        describePeer(peer, peer === selfId ? directory.self : (directory.get(peer) ?? knownVoters.get(peer))),
     });
   }
 

@@ -145,11 +145,13 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
   };
 }
 
-function reportDatabase({ file, raftNode }: JoinedMember["member"]): DatabaseReport | undefined {
+function reportDatabase({ file, raftNode, isOnline }: JoinedMember["member"]): DatabaseReport | undefined {
   if (file === undefined) return undefined;
   // The total is unknown while the source is preparing its file.
   const { bytes = 0, totalBytes } = raftNode?.file?.copy ?? {};
-  return { bytes: file.bytes, copy: totalBytes === undefined ? undefined : { bytes, totalBytes } };
+  const copy = totalBytes === undefined ? undefined : { bytes, totalBytes };
+  // An offline member may have missed the release.
+  return { bytes: file.bytes, copy, writerLock: isOnline ? file.writerLock : undefined };
 }
 
 function reportCollections(group: UniqueId, node: ReportedNode): CollectionsReport | undefined {

@@ -26,6 +26,8 @@ export class LockLine {
   /** The open handles of the group. Any of them can send a step. */
   readonly groups = new Set<Group>();
   readonly users: LockUser[] = [];
+  /** The `activity` of a call that waits for the lock. It names the holder. */
+  readonly waitText: () => string;
   readonly #env: Env;
   readonly #caller: Uint8Array;
   readonly #owner: string;
@@ -35,7 +37,8 @@ export class LockLine {
   #isCheckDue = false;
   #timer: Timer | undefined;
 
-  constructor(env: Env, caller: Uint8Array) {
+  constructor(env: Env, caller: Uint8Array, waitText: () => string) {
+    this.waitText = waitText;
     this.#env = env;
     this.#caller = caller;
     this.#owner = ownerOf(caller);

@@ -51,6 +51,10 @@ export class PlainWrites {
     line.users.push(() => this.#check());
   }
 
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
   /** @param execute - sends the bytes to the group. It is called again only after a rejection */
   send<T>(call: OpenCall, command: Uint8Array, execute: (bytes: Uint8Array) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -62,7 +66,7 @@ export class PlainWrites {
 
   #hold(write: Write): void {
     this.#waiting.add(write);
-    write.call.activity = waitingForLock;
+    write.call.activity = this.#line.waitText;
     write.call.onEnd((cause) => this.#waiting.delete(write) && write.reject(cause));
     this.#line.checkSoon();
   }
@@ -137,10 +141,6 @@ export class PlainWrites {
       this.#isLeaving = false;
     });
   }
-}
-
-export function waitingForLock(): string {
-  return "the call waited for another transaction's writer lock";
 }
 
 function overtaken(): MosaikError {

@@ -18,6 +18,12 @@ export class WriteOrder {
   readonly #waiting = new Set<Waiting>();
   #waitingBytes = 0;
   #isSendingParts = false;
+  readonly #activity: () => string;
+
+  /** @param lockWaitText - defined while the writer lock holds this process's writes up */
+  constructor(lockWaitText: () => string | undefined) {
+    this.#activity = () => lockWaitText() ?? "the call waited for an earlier large write of this process";
+  }
 
   /**
    * Calls `send` in the command's turn.
@@ -31,7 +37,7 @@ export class WriteOrder {
       const write = { bytes: command.length, start: (): void => resolve(this.#start(command, send)) };
       this.#waiting.add(write);
       this.#waitingBytes += write.bytes;
-      call.activity = waitingForLargeWrite;
+      call.activity = this.#activity;
       call.onEnd((cause) => this.#remove(write) && reject(cause));
     });
   }
@@ -61,10 +67,6 @@ export class WriteOrder {
     this.#waitingBytes -= write.bytes;
     return true;
   }
-}
-
-function waitingForLargeWrite(): string {
-  return "the call waited for an earlier large write of this process";
 }
 
 function overloaded(): MosaikError {

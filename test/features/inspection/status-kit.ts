@@ -7,7 +7,7 @@ import { defineLocks } from "../../compat/builds/builds.ts";
 import type { NodeOptions, Nodes } from "../../support/groups/nodes.ts";
 import type { CommandCode } from "./hidden-groups-kit.ts";
 
-const secret = "the secret of this network";
+export const NETWORK_SECRET = "the secret of this network";
 
 export const Orders = defineMachine("orders", {
   state: () => ({}),
@@ -23,7 +23,7 @@ export async function startShop(
   groupSecret?: string,
 ) {
   const join = async (nodeName: string) => {
-    const network = await nodes.start(nodeName, { nodeName, secret, ...optionsOf(nodeName) });
+    const network = await nodes.start(nodeName, { nodeName, secret: NETWORK_SECRET, ...optionsOf(nodeName) });
     const options = { expect: 3, tuning: { spreadLeaders: false }, secret: groupSecret };
     const locks = network.collections.join("shop", options).collection(defineLocks("stock"));
     return { network, locks, orders: network.groups.join("orders", { ...options, machine: Orders }) };
@@ -43,7 +43,13 @@ export function statusCommand(nodes: Nodes, code: CommandCode = inspection) {
   const identity = Identity.fromSeed(hashBytes("client"));
   const transport = nodes.wire.transport({ env, identity, address: "10.9.9.9:1" });
   const network = UniqueId.from("test");
-  const inspector = new code.InspectionClient({ env, identity, transport, network, secrets: secretsOf(secret) });
+  const inspector = new code.InspectionClient({
+    env,
+    identity,
+    transport,
+    network,
+    secrets: secretsOf(NETWORK_SECRET),
+  });
   nodes.onClose(() => inspector.close());
   const surveyor = new code.Surveyor({
     env,

@@ -1,5 +1,5 @@
-import type { GroupSummary, LockSummary } from "../../../inspection/index.ts";
-import { lengthOf } from "../../commands/status-text.ts";
+import type { GroupSummary } from "../../../inspection/index.ts";
+import { lengthOf, locksOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { countOf, useFirst } from "./parts.tsx";
 
@@ -7,9 +7,12 @@ const SHOWN = 8;
 
 /** The section shows who holds which lock, and how many calls wait for it. */
 export function Locks({ groups, atMs }: DashboardData) {
-  const locks = locksOf(groups);
+  const locks = locksOf(groups, atMs);
   const [shown, more] = useFirst(locks, SHOWN);
-  const count = groups.reduce((sum, { collections }) => sum + (collections?.lockCount ?? 0), 0);
+  const count = groups.reduce(
+    (sum, { collections, database }) => sum + (collections?.lockCount ?? (database?.writerLock ? 1 : 0)),
+    0,
+  );
   // Where locks are taken for a moment, a section that came and went with them would move the page.
   if (count === 0 && !groups.some(hasLocks)) return null;
   return (
@@ -35,7 +38,7 @@ export function Locks({ groups, atMs }: DashboardData) {
           <tbody>
             {shown.map(({ group, collection, key, token, holder, holders, sinceMs, waiting }) => (
               <tr key={`${group.id} ${token} ${collection}`}>
-                <th scope="row">{collection}</th>
+                <th scope="row">{collection ?? "database"}</th>
                 <td data-label="Key" class="whole">
                   {key ?? "–"}
                 </td>
@@ -64,11 +67,4 @@ export function Locks({ groups, atMs }: DashboardData) {
 
 function hasLocks({ collections }: GroupSummary): boolean {
   return collections?.listed.some(({ kind }) => kind === "locks") === true;
-}
-
-/** Returns the most wanted locks first, then those that have been held for longest. */
-export function locksOf(groups: readonly GroupSummary[]): readonly (LockSummary & { readonly group: GroupSummary })[] {
-  return groups
-    .flatMap((group) => (group.collections?.locks ?? []).map((lock) => ({ ...lock, group })))
-    .sort((a, b) => b.waiting - a.waiting || a.sinceMs - b.sinceMs || a.token - b.token);
 }
