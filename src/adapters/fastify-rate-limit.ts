@@ -45,7 +45,7 @@ export function fastifyRateLimitStore(
 ): new (
   settings: object,
 ) => FastifyLimitStorage {
-  checkStoreOptions(options);
+  checkStoreOptions(options, []);
   const counters = new HitCounters(group, options.name ?? "fastify-rate-limit", options);
   return class extends FastifyLimitStore {
     constructor(settings: object) {

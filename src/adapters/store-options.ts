@@ -1,5 +1,5 @@
 import type { CollectionGroup } from "../collections/index.ts";
-import { badOption, checkFields, MosaikError } from "../env/index.ts";
+import { badOption, checkFields, type FieldNames, fieldsOf, MosaikError } from "../env/index.ts";
 
 /** Options shared by the session, rate limit and Keyv stores. */
 export type StoreOptions = {
@@ -14,14 +14,17 @@ export type StoreOptions = {
   readonly consistency?: "strong" | "weak" | undefined;
 };
 
-const FIELDS = ["name", "timeoutMs", "consistency"];
+const FIELDS = fieldsOf<StoreOptions>()(["name", "timeoutMs", "consistency"]);
 
 /**
  * @param more - names of further options
  * @throws `bad-option`
  */
-export function checkStoreOptions(options: StoreOptions, more: readonly string[] = []): void {
-  checkFields(options, "options", [...FIELDS, ...more]);
+export function checkStoreOptions<Options extends StoreOptions, const Names extends readonly string[]>(
+  options: Options,
+  more: FieldNames<Omit<Options, keyof StoreOptions>, Names>,
+): void {
+  checkFields(options as unknown, "options", [...FIELDS, ...more]);
   const { consistency } = options;
   if (consistency !== undefined && consistency !== "strong" && consistency !== "weak") {
     throw badOption("consistency", 'must be "strong" or "weak"');

@@ -3,6 +3,9 @@ import { badOption } from "../env/index.ts";
 /** What an option must be: a range of numbers, a function, or `true` if it is checked elsewhere. */
 type Rule = readonly [min: number, max: number] | "function" | true;
 
+/** A rule for every option, so that the compiler names an option that the client would reject. */
+type Rules<Options> = Readonly<Record<keyof Options, Rule> & Record<string, Rule>>;
+
 export const TIMEOUT_MS: Rule = [1, 60_000];
 export const WAIT_MS: Rule = [1, Infinity];
 export const LEASE_MS: Rule = [5_000, 300_000];
@@ -27,7 +30,7 @@ export function check(name: string, value: unknown, rule: Rule): void {
  *
  * @throws `bad-option`
  */
-export function checkOptions<T extends object>(options: T, rules: Readonly<Record<string, Rule>>): T {
+export function checkOptions<T extends object>(options: T, rules: Rules<T>): T {
   if (!isObject(options) || isSignal(options)) {
     const got = isSignal(options) ? "an AbortSignal" : options === null ? "null" : typeof options;
     throw badOption("options", `must be an object with any of \`{ ${Object.keys(rules).join(", ")} }\`, got ${got}`);

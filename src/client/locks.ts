@@ -1,5 +1,5 @@
-import type { Lease } from "../collections/index.ts";
-import { type Deadline, limitWait, MosaikError, type Options } from "../env/index.ts";
+import type { Lease, Locks } from "../collections/index.ts";
+import { limitWait, MosaikError } from "../env/index.ts";
 import { check, checkOptions, LEASE_MS, TIMEOUT_MS, WAIT_MS } from "./checks.ts";
 import { RemoteClaim } from "./claim.ts";
 import type { ClientConnection } from "./connection.ts";
@@ -7,7 +7,7 @@ import { publicMethod } from "./methods.ts";
 import { leaseLost } from "./protocol.ts";
 import { backOff, nowMs } from "./waits.ts";
 
-type LockOptions = Deadline & Options<{ leaseMs: number }>;
+type LockOptions = NonNullable<Parameters<Locks<string>["acquire"]>[1]>;
 
 export function lockMethods(connection: ClientConnection, name: string): object {
   const { env } = connection;

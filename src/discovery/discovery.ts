@@ -25,7 +25,7 @@ import type { DirectoryChange, LocalContent, LocalEntry } from "./catalog/index.
 import { describeFailure } from "./dialling/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import {
-  type Attributes,
+  type Advertisement,
   asList,
   type BootstrapAddress,
   checkAdvertisement,
@@ -53,14 +53,6 @@ export type PeerCount = PeerRule & {
  * `Peer.produces`, `serves` or `hasJoined` in the rule's `where`, which emits `joined` and `left`.
  */
 export type PeerEvent = Readonly<{ type: "joined" | "changed" | "left"; peer: Peer }> | Readonly<{ type: "reset" }>;
-
-/** A change to this node's tags and attributes. */
-export interface Advertisement {
-  readonly addTags?: OneOrMore<string> | undefined;
-  readonly removeTags?: OneOrMore<string> | undefined;
-  /** Attributes to set. A value of `undefined` removes the attribute. */
-  readonly attributes?: Attributes<string | undefined> | undefined;
-}
 
 /** Finds the peers in the network, and advertises this node's tags and attributes to them. */
 export interface Discovery {

@@ -54,7 +54,7 @@ export {
 } from "./catalog/index.ts";
 export { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "./create-discovery.ts";
 export type { FoundAddress, OpenRendezvous, Rendezvous } from "./dialling/index.ts";
-export type { Advertisement, Discovery, PeerCount, PeerEvent } from "./discovery.ts";
+export type { Discovery, PeerCount, PeerEvent } from "./discovery.ts";
 export {
   DISCOVERY_PROTOCOL,
   DuplicateIdentity,
@@ -74,6 +74,7 @@ export {
 } from "./gossip/index.ts";
 export {
   type AdmissionRule,
+  type Advertisement,
   type Attributes,
   adviceOnAddress,
   asList,

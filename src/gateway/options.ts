@@ -68,7 +68,16 @@ export type Authorize = NonNullable<GatewayOptions["authorize"]>;
  */
 const FULL_ACCESS: Grant = { id: "", write: true };
 
-const FIELDS = ["group", "collections", "machines", "databases", "token", "sqlToken", "sqlReadToken", "authorize"];
+const FIELDS = [
+  "group",
+  "collections",
+  "machines",
+  "databases",
+  "token",
+  "sqlToken",
+  "sqlReadToken",
+  "authorize",
+] as const;
 
 /**
  * Validates the options.

@@ -1,10 +1,10 @@
-import { type AdmissionRule, checkRule, type PeerCount } from "../discovery/index.ts";
+import { checkRule, type PeerCount } from "../discovery/index.ts";
 import { badOption, checkInteger, parseNumber } from "../env/index.ts";
 
 /** The fields of an `AdmissionRule`. */
-export const RULE_FIELDS = ["tags", "maxRttMs", "where", "ticket"];
+export const RULE_FIELDS = ["tags", "maxRttMs", "where", "ticket"] as const;
 /** The fields of a `PeerCount`. */
-export const COUNT_FIELDS = ["tags", "maxRttMs", "where", "minimumOf"];
+export const COUNT_FIELDS = ["tags", "maxRttMs", "where", "minimumOf"] as const;
 
 /** @throws `bad-option` */
 export function checkCount(option: string, given: unknown, otherwise: number, max: number): number {
@@ -15,8 +15,8 @@ export function checkCount(option: string, given: unknown, otherwise: number, ma
 export function checkPeerCount(count: PeerCount | undefined, otherwise: PeerCount, option = "onlineWhen"): PeerCount {
   if (count === undefined) return otherwise;
   if (typeof count === "number") throw badOption(option, `must be an object: \`{ minimumOf: ${count} }\``);
-  const checked = checkRule(option, count as PeerCount & AdmissionRule, COUNT_FIELDS);
-  const { minimumOf } = checked as PeerCount;
+  const checked = checkRule(option, count, COUNT_FIELDS);
+  const { minimumOf } = checked;
   if (minimumOf !== undefined && !(Number.isInteger(minimumOf) && minimumOf >= 0)) {
     throw badOption(`${option}.minimumOf`, "must be a whole number");
   }

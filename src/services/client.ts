@@ -35,7 +35,7 @@ import type { ServiceClient } from "./types.ts";
 import { encodeValue } from "./value-encoding.ts";
 
 type CallOptions = Parameters<ServiceClient<unknown, unknown>["call"]>[1];
-const CALL_OPTIONS = [...DEADLINE, "to"];
+const CALL_OPTIONS = [...DEADLINE, "to"] as const;
 const UNSERVED: ReadonlySet<string> = new Set(["call-failed", "no-reply", "no-server", "overloaded"]);
 
 export interface ClientOptions {

@@ -9,6 +9,7 @@ import {
   DEADLINE,
   type Deadline,
   type Env,
+  fieldsOf,
   type Logger,
   type LogUnknown,
   limitWait,
@@ -119,12 +120,16 @@ abstract class HandleBase {
   }
 
   /** @throws `bad-option` */
-  protected checkOptions(method: string, options: Deadline | undefined, known = DEADLINE): void {
+  protected checkOptions(method: string, options: Deadline | undefined, known: readonly string[] = DEADLINE): void {
     if (options === undefined) return;
     if (Object(options) !== options)
       throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
     // `OnlineState` rejects the unknown fields of a count, so they must not be logged as ignored.
-    checkOptions(options, known, known === COUNT ? { method, logger: silentLogger } : this.#policyOf(method));
+    checkOptions(
+      options as unknown,
+      known,
+      known === COUNT ? { method, logger: silentLogger } : this.#policyOf(method),
+    );
     if (known === DEADLINE && options.timeoutMs !== undefined) checkTimeout(options.timeoutMs);
   }
 
@@ -323,7 +328,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   }
 
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {
-    this.checkOptions("messages", options, ["signal", "keepOpen"]);
+    this.checkOptions("messages", options, fieldsOf<typeof options>()(["signal", "keepOpen"]));
     const { signal, keepOpen = false } = options;
     return { [Symbol.asyncIterator]: () => this.#makeIterator((message) => message as Message<Out>, signal, keepOpen) };
   }

@@ -3,6 +3,7 @@ import {
   checkInteger,
   DEADLINE,
   type Deadline,
+  fieldsOf,
   kindOf,
   type Options,
   type Subscription,
@@ -172,7 +173,12 @@ const METHOD = {
   pop: { name: "pop", takes: LEASED, spelling: DEADLINE },
   shift: { name: "shift", takes: LEASED, spelling: DEADLINE },
   splice: { name: "splice", takes: CONDITIONAL, spelling: CONDITIONAL },
-  watch: { name: "watch", takes: ["signal", "since"], spelling: ["signal", "since"], tolerates: ALL_OPTIONS },
+  watch: {
+    name: "watch",
+    takes: fieldsOf<Parameters<ReplicatedList<unknown>["watch"]>[0]>()(["signal", "since"]),
+    spelling: ["signal", "since"],
+    tolerates: ALL_OPTIONS,
+  },
 } satisfies Record<string, Method>;
 
 interface ListParts<V, In> {

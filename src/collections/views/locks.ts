@@ -4,6 +4,7 @@ import {
   checkInteger,
   DEADLOCK,
   type Deadline,
+  fieldsOf,
   kindOf,
   LIMITS,
   limitWait,
@@ -107,7 +108,7 @@ export function defineLocks<KeyType extends Key = string>(
 
 const WRITES = writeMethods<Locks<Key>>(allWritesOf("locks"));
 
-const CALL = ["signal", "timeoutMs", "leaseMs"];
+const CALL = fieldsOf<Parameters<Locks<Key>["acquire"]>[1]>()(["signal", "timeoutMs", "leaseMs"]);
 const METHOD = {
   acquire: { name: "acquire", takes: CALL, spelling: CALL },
   tryAcquire: { name: "tryAcquire", takes: CALL, spelling: CALL },

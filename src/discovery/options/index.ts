@@ -1,6 +1,7 @@
 /** What users pass in and get back: option validation, peers, the rules that select them, and tickets. */
 export { adviceOnAddress } from "./address-advice.ts";
 export {
+  type Advertisement,
   asList,
   type BootstrapAddress,
   type BootstrapFunction,

@@ -69,19 +69,19 @@ test("a mistyped rule that would match every peer is rejected, and the error sho
     [AbortSignal.abort(), /write `\{ signal \}`/],
   ];
   for (const [rule, message] of rows)
-    assert.throws(() => checkPeerRule(rule, more, { method: "peers", logger: silentLogger }), {
+    assert.throws(() => checkPeerRule(rule as never, more, { method: "peers", logger: silentLogger }), {
       code: "bad-option",
       message,
     });
   for (const rule of [undefined, {}, { tags: "eu", minimumOf: 2, other: 1 }])
-    checkPeerRule(rule, more, { method: "peers", logger: silentLogger });
+    checkPeerRule(rule as never, more, { method: "peers", logger: silentLogger });
 });
 
 test("an advertisement that would change nothing is refused", () => {
   for (const change of ["eu", undefined, { tag: "eu" }, { tags: ["eu"] }]) {
-    assert.throws(() => checkAdvertisement(change, silentLogger), { code: "bad-option" });
+    assert.throws(() => checkAdvertisement(change as never, silentLogger), { code: "bad-option" });
   }
-  checkAdvertisement({ addTags: "eu", other: 1 }, silentLogger);
+  checkAdvertisement({ addTags: "eu", other: 1 } as never, silentLogger);
 });
 
 test("a peer is an immutable snapshot", () => {

@@ -3,6 +3,8 @@ import {
   checkFields,
   checkOptions,
   checkSpelling,
+  type FieldNames,
+  fieldsOf,
   kindOf,
   LIMITS,
   type Logger,
@@ -13,6 +15,7 @@ import {
 import { type Address, type PeerAddress, parseAddress, parsePeerAddress } from "../../transport/index.ts";
 import { attributesBytes, isTagText, isWellFormed } from "../catalog/index.ts";
 import { adviceOnAddress, adviceOnRouter } from "./address-advice.ts";
+import type { Attributes, PeerRule } from "./peer-snapshot.ts";
 
 export function asList<T>(value: OneOrMore<T> | undefined): readonly T[] {
   if (value === undefined) return [];
@@ -69,16 +72,28 @@ export function checkAttributes(value: unknown, option = "attributes"): Readonly
  * @param more - the fields that are allowed besides those of a `PeerRule`
  * @throws `bad-option`
  */
-export function checkPeerRule(rule: unknown, more: readonly string[], policy: LogUnknown): void {
+export function checkPeerRule<Rule extends PeerRule, const Names extends readonly string[]>(
+  rule: Rule,
+  more: FieldNames<Omit<Rule, keyof PeerRule>, Names>,
+  policy: LogUnknown,
+): void {
   if (typeof rule === "function") throw badOption("rule", "must be an object; pass a function as `{ where }`");
   if (typeof rule === "string") throw badOption("rule", "must be an object: write `{ tags: ... }`");
   if (typeof rule === "number" && more.includes("minimumOf")) {
     throw badOption("rule", `must be an object: write \`{ minimumOf: ${rule} }\``);
   }
-  checkOptions(rule, ["tags", "maxRttMs", "where", ...more], policy);
+  checkOptions(rule as unknown, [...fieldsOf<PeerRule>()(["tags", "maxRttMs", "where"]), ...more], policy);
   const minimumOf: unknown = typeof rule === "object" && rule !== null ? Reflect.get(rule, "minimumOf") : undefined;
   if (minimumOf === undefined || Number(minimumOf) >= 0) return;
   throw badOption("minimumOf", `must be a number of peers, got ${kindOf(minimumOf)}`);
+}
+
+/** A change to this node's tags and attributes. */
+export interface Advertisement {
+  readonly addTags?: OneOrMore<string> | undefined;
+  readonly removeTags?: OneOrMore<string> | undefined;
+  /** Attributes to set. A value of `undefined` removes the attribute. */
+  readonly attributes?: Attributes<string | undefined> | undefined;
 }
 
 /**
@@ -86,11 +101,11 @@ export function checkPeerRule(rule: unknown, more: readonly string[], policy: Lo
  *
  * @throws `bad-option`
  */
-export function checkAdvertisement(change: unknown, logger: Logger): void {
-  const known = ["addTags", "removeTags", "attributes"];
+export function checkAdvertisement(change: Advertisement, logger: Logger): void {
+  const known = ["addTags", "removeTags", "attributes"] as const;
   checkSpelling(change, "change", known);
   // An object whose fields are all unknown would change nothing, so it is rejected.
-  if (!Object.keys(change as object).some((field) => known.includes(field))) checkFields(change, "change", known);
+  if (!known.some((field) => Object.keys(change).includes(field))) checkFields(change, "change", known);
   logUnknownOptions(change, known, { method: "discovery.advertise", logger });
 }
 

@@ -3,6 +3,7 @@ import {
   badOption,
   checkFields,
   checkSynchronous,
+  type FieldNames,
   LIMITS,
   MosaikError,
   mosaikError,
@@ -103,10 +104,10 @@ export type TicketSource = Ticket | ((self: PeerId) => Ticket | Promise<Ticket>)
  * @param known - the fields that it may have
  * @throws `bad-option`
  */
-export function checkRule<Rule extends AdmissionRule>(
+export function checkRule<Rule extends AdmissionRule, const Names extends readonly string[]>(
   option: string,
   rule: Rule | undefined,
-  known: readonly string[],
+  known: FieldNames<Rule, Names>,
 ): Rule {
   const given = rule ?? ({} as Rule);
   if (typeof given === "function") throw badOption(option, "must be an object; pass a function as `{ where }`");
@@ -143,7 +144,7 @@ function isValidator(value: unknown): boolean {
 export function checkAdmissionRule(
   option: string,
   rule: AdmissionRule | undefined,
-  more: readonly string[] = [],
+  more: readonly ("write" | "vote")[] = [],
 ): AdmissionRule {
   if (isValidator(rule)) throw badOption(option, "must be a rule; pass a validator as `{ ticket: validator }`");
   const { tags, where, ticket, maxRttMs } = checkRule(option, rule, ["tags", "where", "ticket", "maxRttMs", ...more]);

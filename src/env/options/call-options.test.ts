@@ -10,7 +10,7 @@ function recorder(): { readonly logger: Logger; readonly options: string[] } {
 
 test("each node logs an unknown option, unless its value is undefined", () => {
   for (const { logger, options } of [recorder(), recorder()]) {
-    checkOptions({ colour: "red", size: undefined }, ["signal"], { method: "send", logger });
+    checkOptions({ colour: "red", size: undefined } as unknown, ["signal"], { method: "send", logger });
     deepEqual(options, ["colour"]);
   }
 });

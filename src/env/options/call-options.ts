@@ -1,6 +1,7 @@
 import { badOption, wrongCall } from "../errors.ts";
 import { type Logger, silentLogger } from "../logging/logger.ts";
 import { checkFields, kindOf } from "./checks.ts";
+import type { FieldNames } from "./field-names.ts";
 import { nearestName } from "./spelling.ts";
 
 /**
@@ -31,7 +32,11 @@ export interface RejectUnknown {
  * @throws `bad-option` for a callback or signal in place of the options, for a `signal` that is not an AbortSignal, and
  *   for a misspelled field if the options have no known field
  */
-export function checkOptions(options: unknown, known: readonly string[], policy: LogUnknown | RejectUnknown): void {
+export function checkOptions<Options, const Names extends readonly string[]>(
+  options: Options,
+  known: FieldNames<Options, Names>,
+  policy: LogUnknown | RejectUnknown,
+): void {
   if ("elsewhere" in policy) {
     rejectMistakes(options, known);
     checkFields(options, "options", known, policy.elsewhere);
@@ -44,7 +49,11 @@ export function checkOptions(options: unknown, known: readonly string[], policy:
 /**
  * The logging part of `checkOptions`, for methods that have never rejected a mistake, or that have dedicated checks.
  */
-export function logUnknownOptions(options: unknown, known: readonly string[], policy: LogUnknown): void {
+export function logUnknownOptions<Options, const Names extends readonly string[]>(
+  options: Options,
+  known: FieldNames<Options, Names>,
+  policy: LogUnknown,
+): void {
   if (typeof options !== "object" || options === null) return;
   for (const field of Object.keys(options)) {
     if (known.includes(field) || Reflect.get(options, field) === undefined) continue;
@@ -109,7 +118,7 @@ function rejectMistakes(options: unknown, known: readonly string[]): void {
 }
 
 /** The options of every call that waits. */
-export const DEADLINE: readonly string[] = ["signal", "timeoutMs"];
+export const DEADLINE = ["signal", "timeoutMs"] as const;
 
 /** Like `checkOptions`, for a wait. Rejects a number, because the caller means a timeout. */
 export function checkWait(options: unknown, policy: LogUnknown): void {

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { badOption } from "../errors.ts";
 import { LIMITS } from "../limits.ts";
+import type { FieldNames } from "./field-names.ts";
 import { nearestName } from "./spelling.ts";
 
 /** Checks a name that peers exchange: a non-empty, well-formed string of at most `bytesMax` bytes. */
@@ -18,12 +19,12 @@ export function checkName(option: string, name: unknown, bytesMax: number = LIMI
  * @param known - the fields that this call reads
  * @param elsewhere - fields of other calls, each with a hint about where it belongs
  */
-export function checkFields(
-  value: unknown,
+export function checkFields<Options, const Names extends readonly string[]>(
+  value: Options,
   option: string,
-  known: readonly string[],
+  known: FieldNames<Options, Names>,
   elsewhere: Readonly<Record<string, string>> = {},
-): asserts value is object {
+): asserts value is Options & object {
   if (typeof value !== "object" || value === null || Array.isArray(value) || types.isPromise(value)) {
     throw badOption(option, `must be an object, got ${kindOf(value)}`);
   }
@@ -36,7 +37,11 @@ export function checkFields(
  * Like `checkFields`, for options that released versions never checked. Applications pass one object to several calls,
  * so only fields that look like a misspelling of a known one are rejected.
  */
-export function checkSpelling(value: unknown, option: string, known: readonly string[]): void {
+export function checkSpelling<Options, const Names extends readonly string[]>(
+  value: Options,
+  option: string,
+  known: FieldNames<Options, Names>,
+): void {
   if (typeof value !== "object" || value === null) throw badOption(option, `must be an object, got ${kindOf(value)}`);
   for (const field of Object.keys(value)) {
     if (known.includes(field)) continue;

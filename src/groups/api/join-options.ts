@@ -19,10 +19,21 @@ import type { Timing } from "../driver/raft-driver.ts";
 import { type CheckedRule, checkGroupRule } from "../peers/access-rule-options.ts";
 import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
-const JOIN_OPTIONS =
-  "machine expect formation leadership timeoutMs secret require maxVoters storage autoRecover discard from tuning".split(
-    " ",
-  );
+const JOIN_OPTIONS = [
+  "machine",
+  "expect",
+  "formation",
+  "leadership",
+  "timeoutMs",
+  "secret",
+  "require",
+  "maxVoters",
+  "storage",
+  "autoRecover",
+  "discard",
+  "from",
+  "tuning",
+] as const;
 const IN_CREATE = "pass it to `Network.create(name, options)`";
 const MACHINE = "pass a state machine as `{ machine: Counter, expect: 3 }`";
 const EXPECT = "use `expect` to set how many members are needed to form the group";
@@ -38,10 +49,16 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   ...Object.fromEntries(["write", "vote"].map((name) => [name, `put it in \`require: { ${name}: ... }\``])),
   observer: 'use `leadership: "observer"`',
 };
-const TUNING =
-  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries spreadLeaders versionDelayMs".split(
-    " ",
-  );
+const TUNING = [
+  "heartbeatIntervalMs",
+  "electionTimeoutMs",
+  "promoteAfterMs",
+  "removeDeadAfterMs",
+  "sessionTtlMs",
+  "snapshotEveryEntries",
+  "spreadLeaders",
+  "versionDelayMs",
+] as const;
 const RELUCTANT_FACTOR = 3;
 
 /**
@@ -49,9 +66,9 @@ const RELUCTANT_FACTOR = 3;
  *
  * @throws `bad-option`
  */
-export function checkJoinFields(options: unknown, logger: Logger): void {
+export function checkJoinFields(options: RoleOptions & OpenOptions, logger: Logger): void {
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
-  const { tuning } = options as OpenOptions;
+  const { tuning } = options;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
   logUnknownOptions(tuning, TUNING, { method: "join", logger });
 }

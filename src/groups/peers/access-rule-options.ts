@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, checkAdmissionRule } from "../../discovery/index.ts";
-import { mosaikError, type Options } from "../../env/index.ts";
+import { fieldsOf, mosaikError, type Options } from "../../env/index.ts";
 
 /**
  * Controls which nodes may join a group, and which members may write and vote. The member that receives a call and the
@@ -47,7 +47,7 @@ export type CheckedRule = Readonly<Record<GroupRole, AdmissionRule>>;
 /** @throws `bad-option` */
 export function checkGroupRule(rule: GroupRule | undefined): CheckedRule {
   return {
-    member: checkAdmissionRule("require", rule, ["write", "vote"]),
+    member: checkAdmissionRule("require", rule, fieldsOf<Omit<GroupRule, keyof AdmissionRule>>()(["write", "vote"])),
     write: checkAdmissionRule("require.write", rule?.write),
     vote: checkAdmissionRule("require.vote", rule?.vote),
   };

@@ -59,7 +59,7 @@ export type ImageOptions = {
 export type ImageSettings = { readonly [Name in keyof ImageOptions]-?: Exclude<ImageOptions[Name], undefined> };
 
 const PATHS = ["app", "entry", "kernel", "modules", "firmware", "busybox", "out", "node"] as const;
-const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"];
+const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"] as const;
 
 /** Linux starts no program that has an argument or a variable of 128 KiB. */
 const TEXT_BYTES_MAX = 120 * 1_024;
