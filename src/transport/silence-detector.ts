@@ -1,27 +1,27 @@
 import { alignedDelayMs, type Env, type Timer } from "../env/index.ts";
 import type { Link } from "../wire/index.ts";
 
-const CHECK_MS = 500;
-
 /**
- * Measures how long relays or carriers have been silent. It counts checks rather than time, so a process that was
+ * Measures how long relays or connections have been silent. It counts checks rather than time, so a process that was
  * blocked does not blame its peers. Its owner decides what is expected to answer, and how to react.
  */
 export class SilenceDetector<Subject> {
   readonly #env: Env;
   readonly #onCheck: () => void;
+  readonly #intervalMs: number;
   readonly #receivedBytes = new WeakMap<Link, number>();
   #quietChecks = new Map<Subject, number>();
   #timer: Timer | undefined;
 
-  constructor(env: Env, onCheck: () => void) {
+  constructor(env: Env, onCheck: () => void, intervalMs = 500) {
     this.#env = env;
     this.#onCheck = onCheck;
+    this.#intervalMs = intervalMs;
   }
 
   /** Schedules one call of `onCheck`, unless one is already scheduled. */
   scheduleCheck(): void {
-    this.#timer ??= this.#env.after(alignedDelayMs(this.#env.clock, CHECK_MS), () => {
+    this.#timer ??= this.#env.after(alignedDelayMs(this.#env.clock, this.#intervalMs), () => {
       this.#timer = undefined;
       this.#onCheck();
     });

@@ -1,6 +1,6 @@
 import { type Clock, LIMITS, queueMicrotask } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type ByteStreamHandlers, DecodeError } from "../../wire/index.ts";
+import { type ByteStreamHandlers, DecodeError, type Link } from "../../wire/index.ts";
 import { KeyExporter } from "../key-exporter.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
 import type { CarrierKind } from "./carrier-kinds.ts";
@@ -9,8 +9,9 @@ import { SendWindow } from "./send-window.ts";
 /** `onDrain` is called when only this many bytes wait. */
 const LOW_WATER_BYTES = LIMITS.streamHighWaterBytes / 4;
 
-/** What a carried stream needs of its carrier. */
+/** What a carried stream and its users need of its carrier. */
 export interface CarriedStreamHost {
+  readonly link: Link;
   readonly remoteId: PeerId;
   readonly remoteAddress: Address;
   readonly relay: PeerId | undefined;
@@ -33,6 +34,8 @@ export interface CarriedStreamHost {
   sendDestroyed(id: number): void;
   /** Called once, when the stream is closed. */
   onOver(stream: CarriedStream): void;
+  /** Makes the next dial open a new carrier, unless this one answers first. */
+  suspect(): void;
 }
 
 /** A piece that the carrier was given. It has left when the carrier's `leftBytes` reaches `atBytes`. */
@@ -53,7 +56,7 @@ export class CarriedStream implements Connection {
   readonly areBytesLent = false;
   /** The keep-alive of the carrier's link detects a dead peer. */
   readonly hasKeepAlive = true;
-  readonly #carrier: CarriedStreamHost;
+  readonly carrier: CarriedStreamHost;
   #exporter: KeyExporter | undefined;
   #handlers: ByteStreamHandlers | undefined;
 
@@ -85,27 +88,27 @@ export class CarriedStream implements Connection {
   #isCloseReported = false;
 
   constructor(carrier: CarriedStreamHost, id: number, protocol: Protocol) {
-    this.#carrier = carrier;
+    this.carrier = carrier;
     this.id = id;
     this.protocol = protocol;
     this.#window = new SendWindow(carrier.clock, carrier.kind);
   }
 
   get remoteId(): PeerId {
-    return this.#carrier.remoteId;
+    return this.carrier.remoteId;
   }
 
   get remoteAddress(): Address {
-    return this.#carrier.remoteAddress;
+    return this.carrier.remoteAddress;
   }
 
   get relay(): PeerId | undefined {
-    return this.#carrier.relay;
+    return this.carrier.relay;
   }
 
   /** Each stream has its own secret, so a proof for one stream is invalid on any other. */
   exportKey(label: string, context: Uint8Array, length: number): Uint8Array {
-    this.#exporter ??= new KeyExporter(this.#carrier.secretOf(this.id));
+    this.#exporter ??= new KeyExporter(this.carrier.secretOf(this.id));
     return this.#exporter.export(label, context, length);
   }
 
@@ -125,7 +128,7 @@ export class CarriedStream implements Connection {
       if (this.#waitingBytes === 0) this.#window.begin();
       this.#waiting.push(bytes);
       this.#waitingBytes += bytes.length;
-      if (this.#nextPieceBytes > 0) this.#carrier.onReady(this);
+      if (this.#nextPieceBytes > 0) this.carrier.onReady(this);
     }
     if (this.#waitingBytes >= LIMITS.streamHighWaterBytes) this.#isFull = true;
     return !this.#isFull;
@@ -154,8 +157,8 @@ export class CarriedStream implements Connection {
     this.#waitingBytes -= length;
     this.#window.onSent(length);
     this.#dropSentPieces();
-    this.#carrier.sendBytes(this.id, length === first.length ? first : first.subarray(0, length));
-    this.#leaving.push({ bytes: length, atBytes: this.#carrier.sentBytes });
+    this.carrier.sendBytes(this.id, length === first.length ? first : first.subarray(0, length));
+    this.#leaving.push({ bytes: length, atBytes: this.carrier.sentBytes });
     this.#leavingBytes += length;
     this.#endIfSent();
     if (this.#isFull && this.#waitingBytes <= LOW_WATER_BYTES) {
@@ -179,7 +182,7 @@ export class CarriedStream implements Connection {
   /** Removes the pieces that have left. */
   #dropSentPieces(): void {
     if (this.#leavingBytes === 0) return;
-    const { leftBytes } = this.#carrier;
+    const { leftBytes } = this.carrier;
     while (this.#leaving[0] !== undefined && this.#leaving[0].atBytes <= leftBytes) {
       this.#leavingBytes -= this.#leaving[0].bytes;
       this.#leaving.shift();
@@ -189,7 +192,7 @@ export class CarriedStream implements Connection {
   #endIfSent(): void {
     if (!this.#isEnding || this.#isEndSent || this.#waitingBytes > 0) return;
     this.#isEndSent = true;
-    this.#carrier.sendEnd(this.id);
+    this.carrier.sendEnd(this.id);
     queueMicrotask(() => this.#deliverToReader());
   }
 
@@ -207,7 +210,7 @@ export class CarriedStream implements Connection {
 
   destroy(): void {
     if (this.#over !== undefined) return;
-    this.#carrier.sendDestroyed(this.id);
+    this.carrier.sendDestroyed(this.id);
     this.#markClosed(undefined);
   }
 
@@ -218,7 +221,7 @@ export class CarriedStream implements Connection {
   onBytes(bytes: Uint8Array): void {
     if (this.#hasPeerEnded) throw new DecodeError("received data after the end of a multiplexed stream");
     this.#unread += bytes.length;
-    if (this.#unread > this.#carrier.kind.windowBytes)
+    if (this.#unread > this.carrier.kind.windowBytes)
       throw new DecodeError("received more data than the multiplexed stream's window allows");
     if (this.#over !== undefined || bytes.length === 0) return;
     this.#kept.push(bytes);
@@ -231,7 +234,7 @@ export class CarriedStream implements Connection {
    */
   onRoom(bytes: number): void {
     this.#window.onRead(bytes);
-    if (this.#nextPieceBytes > 0) this.#carrier.onReady(this);
+    if (this.#nextPieceBytes > 0) this.carrier.onReady(this);
   }
 
   /**
@@ -290,8 +293,8 @@ export class CarriedStream implements Connection {
   /** Acknowledges read bytes, so that the peer may send as many more. */
   #grantCredit(bytes: number): void {
     this.#read += bytes;
-    if (this.#read < this.#carrier.kind.creditBytes || this.#hasPeerEnded || this.#over !== undefined) return;
-    this.#carrier.sendRoom(this.id, this.#read);
+    if (this.#read < this.carrier.kind.creditBytes || this.#hasPeerEnded || this.#over !== undefined) return;
+    this.carrier.sendRoom(this.id, this.#read);
     this.#unread -= this.#read;
     this.#read = 0;
   }
@@ -302,7 +305,7 @@ export class CarriedStream implements Connection {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#kept = [];
-    this.#carrier.onOver(this);
+    this.carrier.onOver(this);
     queueMicrotask(() => this.#deliverToReader());
   }
 }
