@@ -41,7 +41,7 @@ import type { Directory } from "./peer-directory.ts";
 
 /** A rule, and how many peers must match it. */
 export type PeerCount = PeerRule & {
-  /** Default: one. */
+  /** How many peers must match. Default: one. */
   readonly minimumOf?: number | undefined;
 };
 

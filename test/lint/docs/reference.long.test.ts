@@ -29,6 +29,7 @@ describe("docs/reference", () => {
       ...["permits", "maxLength", "capacity", "synced", "since"],
     ];
     const lists = text.match(/^- \[.*(\n {2}.*)*/gm)?.join("\n") ?? "";
+    ok(lists.includes("  - `concurrency` (1): How many jobs this worker runs at once.\n"));
     for (const name of names) ok(lists.includes(`\`${name}\``), name);
   });
 });
