@@ -103,3 +103,19 @@ it("the errors for double-quoted strings and `writable_schema` recommend an impo
     }
     deepEqual(await column(db, "SELECT a FROM t ORDER BY rowid"), ["tea", 1, 1, 1]);
   }));
+
+it("a rebuild that selects a new column from the old table is called wrong before an import is mentioned", () =>
+  withDatabase(alone, async ({ nodes: [node], open }) => {
+    const rebuild = (columns: string) => `
+      CREATE TABLE __new_t (a, room DEFAULT 'any');
+      INSERT INTO __new_t (${columns}) SELECT ${columns} FROM t;
+      DROP TABLE t;
+      ALTER TABLE __new_t RENAME TO t`;
+    const wrong = open(node, { migrations: [TABLE, rebuild('"a", "room"')] });
+    const message = /"room".* may be wrong.* correct the SQL.* in every row\. Only if .* a string.* local SQLite file/;
+    await rejects(wrong.when.online(), { ...REJECTED, message });
+    match(node.network.status().problems.find(({ code }) => code === "migration-failed")?.message ?? "", message);
+    await wrong.close();
+    const corrected = open(node, { migrations: [TABLE, rebuild('"a"')] });
+    deepEqual(await column(corrected, "SELECT a || ' in ' || room FROM t"), ["tea in any"]);
+  }));
