@@ -1,9 +1,13 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { Worker } from "node:worker_threads";
 import { freePortRange } from "../../test/support/children.ts";
+import { program } from "../../test/support/program.ts";
 import { silentLogger } from "../env/index.ts";
 import { Network } from "./network.ts";
 import type { NetworkOptions } from "./options.ts";
@@ -34,6 +38,23 @@ test("`create` waits for a predecessor's port and directory, and logs what it wa
   await using third = await succeed(second, { listen, dataDir }, /release .*single\. .* set `workers`/);
   equal(third.peerId, second.peerId);
   await rejects(create({ listen, dataDir, workers: 2 }), /belongs to a single node: .* into .*worker-0/);
+});
+
+test("a thread that waits for another one's directory gets no warning, and no advice about pm2", async (t) => {
+  const dataDir = join(folder, "threads");
+  await using old = await create({ dataDir });
+  const { options: execArgv, path } = program("src/index.ts");
+  const code = `
+    const { parentPort, workerData: { url, dataDir } } = require("node:worker_threads");
+    const log = (level) => (_, message) => /^waiting/.test(message) && parentPort.postMessage([level, message]);
+    const logger = { debug() {}, info: log("info"), warn: log("warn"), error: log("error") };
+    import(url).then(async ({ Network }) => (await Network.create("takeover", { dataDir, logger })).close());`;
+  const thread = new Worker(code, { eval: true, execArgv, workerData: { url: pathToFileURL(path).href, dataDir } });
+  t.after(() => thread.terminate());
+  const [line] = await once(thread, "message");
+  deepEqual(line, ["info", `waiting up to 10 s for another thread or process to release ${dataDir}`]);
+  const [exit] = await Promise.all([once(thread, "exit"), old.close()]);
+  deepEqual(exit, [0]);
 });
 
 test("workers on disk take a directory each, and a successor takes its predecessor's", async () => {

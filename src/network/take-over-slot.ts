@@ -1,3 +1,4 @@
+import { isMainThread } from "node:worker_threads";
 import { type Env, MosaikError } from "../env/index.ts";
 import type { CheckedOptions } from "./options.ts";
 import { pm2Worker } from "./process-manager-support.ts";
@@ -39,8 +40,11 @@ export async function takeOver<T>(
     if (round === 0) {
       const what = taken.map(({ details }) => ("path" in details ? details.path : details.address)).join(" or ");
       const advice = `If that process is another worker of pm2 or node:cluster that keeps running, ${workers === undefined ? "set" : "raise"} \`workers\``;
-      const waiting = `waiting up to ${timeoutMs / 1_000} s for another process to release ${what}`;
-      if (pm2?.isSuccessor === true) logger.info({}, waiting);
+      // A development server replaces its thread at each save, and the new one starts while the old one is closing.
+      const followsThread = !isMainThread && workers === undefined;
+      const holder = followsThread ? "thread or process" : "process";
+      const waiting = `waiting up to ${timeoutMs / 1_000} s for another ${holder} to release ${what}`;
+      if (followsThread || pm2?.isSuccessor === true) logger.info({}, waiting);
       else logger.warn({}, `${waiting}. ${advice}`);
     }
     await new Promise<void>((resolve) => env.after(Math.min(RETRY_MS, Math.ceil(leftMs)), resolve));

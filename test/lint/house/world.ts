@@ -93,6 +93,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   },
   // Only a real process gets its default from the environment.
   { path: /^src\/network\/default-expect\.ts$/, names: names("node:cluster") },
+  // Only chooses the words of a log line.
+  { path: /^src\/network\/take-over-slot\.ts$/, names: names("node:worker_threads") },
   // Checks what the runtime supports and permits.
   { path: /^src\/network\/check-runtime\.ts$/, names: names("node:fs node:tls process") },
   // The socket of a data directory, on both sides.
