@@ -102,6 +102,7 @@ export function kindOf(value: unknown): string {
   if (value === "") return "an empty string";
   if (Array.isArray(value)) return "an array";
   if (types.isPromise(value)) return "a promise (is an `await` missing?)";
+  if (types.isDate(value)) return Number.isNaN(value.getTime()) ? "an invalid Date" : "a Date";
   return typeof value === "object" ? "an object" : `a ${typeof value}`;
 }
 
