@@ -10,6 +10,7 @@ const PATHS: Readonly<Record<string, string>> = {
   "mosaik/http": program("src/http/index.ts").path,
   "mosaik/sqlite": program("src/sqlite/index.ts").path,
   "mosaik/stores": program("src/stores/index.ts").path,
+  "mosaik/testing": program("src/testing/index.ts").path,
   "mosaik/tickets": program("src/tickets/index.ts").path,
   mosaik: program("src/index.ts").path,
 };
