@@ -77,6 +77,7 @@ function addRoutes(app: FastifyInstance, shop: Shop): void {
 }
 
 function addLiveUpdates(app: FastifyInstance, network: Network): void {
+  // The event streams have their own handle, so that the last requests and jobs can still publish after it has closed.
   const changes = network.topics.open(OrderChanges);
   app.addHook("preClose", () => changes.close()); // ends the event streams, which `closeServer` would wait for
 

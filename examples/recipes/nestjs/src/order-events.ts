@@ -3,13 +3,18 @@ import { defineTopic, MosaikError, type Network, type Topic } from "mosaik";
 import { Observable } from "rxjs";
 import { NETWORK } from "./mosaik.module.js";
 
+const OrderChanges = defineTopic<string>("order-changes");
+
 /** Sends the ids of changed orders to the event streams of all processes. */
 @Injectable()
 export class OrderEvents implements BeforeApplicationShutdown {
   private readonly topic: Topic<string>;
+  /** The event streams have their own handle, so that the last requests can still publish after it has closed. */
+  private readonly live: Topic<string>;
 
   constructor(@Inject(NETWORK) network: Network) {
-    this.topic = network.topics.open(defineTopic<string>("order-changes"));
+    this.topic = network.topics.open(OrderChanges);
+    this.live = network.topics.open(OrderChanges);
   }
 
   publish(channel: string, id: string): Promise<void> {
@@ -21,7 +26,7 @@ export class OrderEvents implements BeforeApplicationShutdown {
     return new Observable((subscriber) => {
       const stop = new AbortController();
       const forward = async () => {
-        const subscription = await this.topic.subscribe(channel, { signal: stop.signal, lossNotices: true });
+        const subscription = await this.live.subscribe(channel, { signal: stop.signal, lossNotices: true });
         subscriber.next({ type: "reload", data: channel });
         for await (const message of subscription) {
           if (message.missed > 0) subscriber.next({ type: "reload", data: channel });
@@ -38,6 +43,6 @@ export class OrderEvents implements BeforeApplicationShutdown {
   }
 
   beforeApplicationShutdown() {
-    return this.topic.close(); // ends the event streams, which would keep the HTTP server open forever
+    return this.live.close(); // ends the event streams, which would keep the HTTP server open forever
   }
 }

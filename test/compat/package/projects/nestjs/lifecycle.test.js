@@ -4,6 +4,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { NestFactory } from "@nestjs/core";
+import { defineTopic } from "mosaik";
 import { AppModule } from "./dist/app.module.js";
 import { NETWORK } from "./dist/mosaik.module.js";
 import { OrderEvents } from "./dist/order-events.js";
@@ -35,6 +36,16 @@ test("a stream that opens during the shutdown ends without an error, so a browse
   await app.get(OrderEvents).beforeApplicationShutdown();
   const response = await fetch(url);
   deepEqual([response.status, (await response.text()).trim()], [200, ""]);
+});
+
+test("the last requests can publish after the event streams have ended", OPTIONS, async (t) => {
+  const { app, url } = await start(t);
+  const [events, stream] = [app.get(OrderEvents), await fetch(url)];
+  const elsewhere = await app.get(NETWORK).topics.open(defineTopic("order-changes")).subscribe("shipped");
+  await events.beforeApplicationShutdown();
+  await stream.text();
+  await events.publish("shipped", "last");
+  equal((await elsewhere[Symbol.asyncIterator]().next()).value.value, "last");
 });
 
 test("a running job finishes before TypeORM and the topic close", OPTIONS, async (t) => {
