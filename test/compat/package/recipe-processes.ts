@@ -24,11 +24,18 @@ export function commonVariables(project: string): NodeJS.ProcessEnv {
   };
 }
 
-export function writeRecipe(project: string, files: ReadonlyMap<string, string>): void {
+export function writeFiles(project: string, files: Iterable<readonly [path: string, code: string]>): void {
   for (const [path, code] of files) {
     mkdirSync(dirname(join(project, path)), { recursive: true });
+    writeFileSync(join(project, path), code);
+  }
+}
+
+/** Writes the files as JavaScript. */
+export function writeRecipe(project: string, files: ReadonlyMap<string, string>): void {
+  for (const [path, code] of files) {
     const compiled = path.endsWith(".ts") ? transformSync(code, TYPESCRIPT).code : code;
-    writeFileSync(join(project, path.replace(/\.ts$/, ".js")), compiled);
+    writeFiles(project, [[path.replace(/\.ts$/, ".js"), compiled]]);
   }
 }
 

@@ -8,6 +8,7 @@ import { MANAGERS } from "./managers.ts";
 import { NESTJS } from "./nestjs.ts";
 import { NEWEST } from "./newest.ts";
 import { NODES } from "./nodes.ts";
+import { NUXT } from "./nuxt.ts";
 import { PM2 } from "./pm2.ts";
 import { PROJECTS } from "./projects.ts";
 import { COUNTER_FROM_GIT, README } from "./readme.ts";
@@ -29,6 +30,7 @@ export const TRIALS: readonly Trial[] = [
   SHARDS,
   FRAMEWORKS,
   NESTJS,
+  NUXT,
   BUNDLERS,
   ...STORE_RECIPES,
   KEYV,
