@@ -83,9 +83,21 @@ const ROWS = [
         query: `sum by (${SCOPE}, group) (mosaik_group_commands_waiting{${GROUP}})`,
         legend: "{{group}}",
       }),
-      lines("Failed calls per second", "", "ops", {
+      lines("Failed calls per second", "As their callers see them. A Rejection or an abort is not a failure.", "ops", {
+        query: `sum by (${SCOPE}, group, code) (${rate("mosaik_group_calls_failed_total", GROUP)})`,
+        legend: "{{group}}: {{code}}",
+      }),
+      lines("Failed commands per second", "Includes rejections, and commands that were retried.", "ops", {
         query: `sum by (${SCOPE}, group, code) (${rate("mosaik_group_commands_failed_total", GROUP)})`,
         legend: "{{group}}: {{code}}",
+      }),
+      lines("Slowest call in a minute", "Calls that are meant to wait, such as acquire, do not count.", "s", {
+        query: ofGroup("mosaik_group_slowest_call_seconds"),
+        legend: "{{group}}",
+      }),
+      lines("Reconnections in 5 minutes", "Connections between members that broke and came back.", "short", {
+        query: `max by (${SCOPE}, group, instance) (mosaik_group_recent_reconnections{${GROUP}})`,
+        legend: "{{group}} on {{instance}}",
       }),
       lines("State machine apply time (p99)", "The node's event loop is blocked during this time.", "s", {
         query: mostly("mosaik_group_apply_seconds", GROUP, "group, instance"),

@@ -729,6 +729,29 @@ tests:
               summary: "a no longer runs the leader's work of cron"
               description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
 
+  - name: calls that keep failing
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="calls-failing",level="advisory"}'
+        values: "1x3 stale"
+      - series: 'mosaik_problems{network="shop",group="orders",instance="b",code="calls-failing",level="advisory"}'
+        values: "1x3 stale"
+      - series: 'mosaik_problems{network="shop",group="brief",instance="a",code="calls-failing",level="advisory"}'
+        values: "1 1 stale"
+      - series: 'mosaik_problems{network="shop",group="other",instance="a",code="link-dropping",level="advisory"}'
+        values: "1x5"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikCallsFailing, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikCallsFailing
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: critical }
+            exp_annotations:
+              summary: "Calls to orders keep failing on 2 of its nodes"
+              description: "`mosaik status` shows the error codes and the nodes, and so does `mosaik_group_calls_failed_total`."
+      - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
+      - { eval_time: 5m, alertname: MosaikCallsFailing, exp_alerts: [] }
+
   - name: groups on disk that a node has not joined
     interval: 1m
     input_series:

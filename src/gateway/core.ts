@@ -3,6 +3,7 @@ import type { CollectionGroup } from "../collections/index.ts";
 import {
   type Caller,
   checkAllowed,
+  type RemoteCall,
   RemoteCollections,
   RemoteHost,
   RemoteSender,
@@ -22,6 +23,7 @@ import {
   Throttle,
   wrongCall,
 } from "../env/index.ts";
+import { groupInternalsOf, UNTIMED } from "../groups/index.ts";
 import type { SqlEndpoint } from "../operate/index.ts";
 import { CallRunner, type GatewayParts } from "./call-runner.ts";
 import { RemoteMachines } from "./machines.ts";
@@ -131,7 +133,9 @@ export class GatewayCore {
     const { host } = this.#requireParts();
     const request = parseRequest(await this.#readBody(open));
     if (host.isStarting) await host.untilStarted();
+    const beginUs = this.env.clock.monotonicUs();
     const caller = this.#callerOf(request, grant, open);
+    const { endMs } = caller;
     const { history } = host;
     const expiry = this.#expiryOf(request);
     if (request.watch !== undefined) {
@@ -142,7 +146,25 @@ export class GatewayCore {
     host.stats.calls += request.calls.length;
     if (expiry === undefined) await new CallRunner(this.#requireParts(), request, caller, reply).run();
     else reply.failRest(expiry);
+    // Only a call that is meant to wait moves the deadline.
+    this.#countCalls(request, caller.endMs === endMs ? beginUs : UNTIMED, (index) => reply.errors?.get(index));
     this.#send(exchange, 200, reply.text(history, this.env.clock.wallMs()));
+  }
+
+  /** Counts each call for its group. A gateway that is closing interrupts calls, which is not a failure. */
+  #countCalls({ calls }: Pick<RemoteRequest, "calls">, beginUs: number, errorAt: (index: number) => unknown): void {
+    if (this.#closer.isClosing) return;
+    const { host, machines } = this.#requireParts();
+    let servedCount = 0;
+    for (let index = 0; index < calls.length; index++) {
+      const [name, method] = calls[index] as RemoteCall;
+      const [ofMachine, error] = [machines.outcomesOf(name), errorAt(index)];
+      if (error === undefined && ofMachine === undefined) servedCount++;
+      else if (error === undefined) ofMachine?.onSuccess(beginUs);
+      else if (ofMachine !== undefined && method === "query") ofMachine.onQueryError(beginUs, error);
+      else (ofMachine ?? host.access.outcomes)?.onError(beginUs, error);
+    }
+    if (servedCount > 0) host.access.outcomes?.onSuccess(beginUs, servedCount);
   }
 
   async #serveSql(open: OpenRequest, route: SqlRoute, grant: Grant): Promise<void> {
@@ -210,8 +232,12 @@ export class GatewayCore {
     if (
       !host.member.readsReplica ||
       !(state === "online" || (mayBeStale() && (history ?? host.history) === host.history))
-    )
-      throw host.notOnline();
+    ) {
+      const error = host.notOnline();
+      // Clients retry, so they do not notice a short election.
+      if (groupInternalsOf(host.group)?.member.isInService !== true) this.#countCalls({ calls }, UNTIMED, () => error);
+      throw error;
+    }
     return {
       grant,
       calls,
@@ -257,6 +283,9 @@ export class GatewayCore {
   }
 
   #refuse(exchange: Exchange, error: MosaikError, status = STATUS[error.code] ?? 503): void {
+    // A full gateway has not read the request, so that counts as one call.
+    if (error.code === "overloaded" && exchange.sql === undefined)
+      this.#parts?.host.access.outcomes?.onError(UNTIMED, error);
     this.#send(
       exchange,
       status,

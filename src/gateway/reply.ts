@@ -11,6 +11,8 @@ const ISSUES_MAX = 8;
 
 /** The answers of one request. Each is encoded as soon as it is known, so that the limits count what is really held. */
 export class ReplyBuilder {
+  /** The errors among the answers, by index. Undefined if there are none. */
+  errors: Map<number, unknown> | undefined;
   readonly #open: OpenRequest;
   readonly #answers: (string | undefined)[];
   readonly #isNumbered: boolean;
@@ -29,6 +31,7 @@ export class ReplyBuilder {
    * ever left out.
    */
   set(index: number, answer: RemoteAnswer): void {
+    if ("error" in answer) (this.errors ??= new Map()).set(index, answer.error);
     let text = answerText(answer);
     if (!this.#open.tryHold(text.length)) {
       if (this.#isNumbered && text.length > MESSAGE_LENGTH_MAX) text = answerText({ error: noRoomForAnswer() });

@@ -138,7 +138,8 @@ export class NetworkHealth {
     return groups.map(({ name, state }) => {
       if (state !== "online" && internals.isOutdatedIn(name)) return `group ${name} rejects this node as too old`;
       if (state !== "closed" && ended.has(name)) return `group ${name} has halted on this node: see its log`;
-      return `group ${name} ${internals.isCatchingUp(name) ? "is catching up" : WORDS[state]}`;
+      if (!internals.isCatchingUp(name)) return `group ${name} ${WORDS[state]}`;
+      return `group ${name} ${internals.cannotStore(name) ? "cannot write to this node's disk" : "is catching up"}`;
     });
   }
 }

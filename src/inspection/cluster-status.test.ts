@@ -174,7 +174,7 @@ test("an unknown address, an unauthenticated peer and a joining node are only no
   const joining = report("cyd", [orders([], { state: "joining" })], [waiting, nobody]);
   const { verdict, notes } = clusterStatusOf(survey([report("ada", [orders([])], [nobody]), joining], ["old:7001"]));
   equal(verdict, "well");
-  deepEqual(notes, ["`old:7000` cannot be reached", "cyd: waits", "old:7001 does not answer"]);
+  deepEqual(notes, ["`old:7000` cannot be reached [no-bootstrap]", "cyd: waits [waiting]", "old:7001 does not answer"]);
 });
 
 test("members that wait for a leader say it once; one that is cut off from a working group speaks for itself", () => {

@@ -13,6 +13,7 @@ import { summarizeLostGroups } from "./summarize-lost-groups.ts";
 import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
 import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
+import { type CallsSummary, type InstabilitySummary, summarizeSymptoms } from "./summarize-symptoms.ts";
 import { summarizeVersion, type VersionSummary } from "./summarize-version.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
@@ -74,6 +75,8 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   /** The short id if the group is hidden from this client, or if no node that answered knows its name. */
   readonly name: string;
   readonly takesWrites: boolean;
+  /** Only if the group has a leader, but takes no writes because too many voters' disks are full or stuck. */
+  readonly cannotStore?: true;
   /** Only if all members are dead or frozen. `voters` is then 0, unless an observer answered. */
   readonly isLost?: true;
   /** The group has no leader, and enough voters for one. It takes about a second. */
@@ -87,6 +90,10 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   /** Commands applied so far. */
   readonly position: number | null;
   readonly perSecond: number | null;
+  /** The application's calls in the last minute. Missing if no node has reported any. */
+  readonly calls?: CallsSummary;
+  /** Failovers and reconnections in the last five minutes. Missing if there were none. */
+  readonly instability?: InstabilitySummary;
   /** Null if the group runs a custom state machine or is hidden. */
   readonly collections: CollectionsSummary | null;
   /** Only for a SQLite database, unless it is hidden. */
@@ -264,7 +271,9 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   const hasMajority = votersConnected * 2 > voters;
   const hasLeader = online.length > 0 || views.some(({ view }) => view.isCatchingUp === true);
   // A leader without a majority steps down a moment later.
-  const takesWrites = hasLeader && (leading === undefined || hasMajority);
+  const isLed = hasLeader && (leading === undefined || hasMajority);
+  const unable = best === undefined ? 0 : views.filter((one) => cannotStore(one, best.view)).length;
+  const takesWrites = isLed && (unable === 0 || (votersConnected - unable) * 2 > voters);
   const database = summarizeDatabase(
     views.map(({ by, view }) => ({ id: by.id, database: view.database, diskFreeBytes: by.diskFreeBytes })),
     leading?.by.id,
@@ -274,14 +283,19 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     id,
     name: nameIn(views) ?? knownName ?? UniqueId.short(id as UniqueId),
     takesWrites,
-    isElecting: !takesWrites && hasMajority,
-    leader: !takesWrites || leader === undefined ? null : names.of(leader),
+    ...(isLed && !takesWrites && { cannotStore: true }),
+    isElecting: !isLed && hasMajority,
+    leader: !isLed || leader === undefined ? null : names.of(leader),
     voters,
     votersConnected,
     missing: (best?.view.missingIds ?? []).map((voter) => names.of(voter)).sort(),
     lag: leading?.view.lag ?? null,
     position: largest(views.map(({ view }) => view.position)),
     perSecond: largest(views.map(({ view }) => view.perSecond)),
+    ...summarizeSymptoms(
+      views.map(({ by, view }) => ({ node: names.of(by.id), view })),
+      names.of,
+    ),
     collections: summarizeCollections(
       [...(best === undefined ? [] : [best]), ...views].map(({ by, view }) => ({
         id: by.id,
@@ -300,6 +314,14 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   };
 }
 
+/** True for a reachable voter whose disk is full or stuck. A node before 0.12.0 reports that only as a problem. */
+function cannotStore({ by, view }: View, { voterIds = [], missingIds = [] }: GroupReport): boolean {
+  if (missingIds.includes(by.id)) return false;
+  const isOfDisk = ({ code, group }: ReportedProblem): boolean =>
+    group === view.id && (code === "storage-full" || code === "storage-stuck");
+  return view.cannotStore === true || (voterIds.includes(by.id) && by.problems.some(isOfDisk));
+}
+
 function rolesOf(
   { id }: NodeSummary,
   views: readonly (readonly [id: string, views: readonly View[]])[],
@@ -314,10 +336,10 @@ function rolesOf(
 }
 
 /** Undefined for a node that is not in the group. */
-function roleOf(id: string, { takesWrites }: GroupSummary, views: readonly View[]): RoleSummary | undefined {
+function roleOf(id: string, group: GroupSummary, views: readonly View[]): RoleSummary | undefined {
   const { voterIds = [], missingIds = [], leader } = mostCredible(views)?.view ?? {};
   if (missingIds.includes(id)) return "silent";
-  if (voterIds.includes(id)) return takesWrites && leader === id ? "leads" : "votes";
+  if (voterIds.includes(id)) return group.leader !== null && leader === id ? "leads" : "votes";
   const own = views.find(({ by }) => by.id === id);
   if (own === undefined) return undefined;
   return own.view.voterIds === undefined ? "member" : "follows";
@@ -391,7 +413,7 @@ function sortOut(
     const first = (reported.find(({ group }) => group === concerned[0]?.id) ?? reported[0]) as NodeProblem;
     const isDown = concerned.some(({ takesWrites }) => !takesWrites);
     const message = messageOf(first, concerned, names);
-    if (problemKind(first.code).severity === "note" && !isDown) notes.push(message);
+    if (problemKind(first.code).severity === "note" && !isDown) notes.push(`${message} [${first.code}]`);
     else {
       const sinceMs = Math.min(...reported.map((one) => one.sinceMs));
       const groupNames = concerned.map(({ name }) => name);

@@ -112,6 +112,25 @@ const databaseReport = object({
   writerLock: optional(object({ holder: optional(peerId), heldMs: number, waiters: list(peerId), waiting: number })),
 });
 
+/** The application's calls that ended on this node in the last minute. */
+export type CallsReport = ReturnType<typeof callsReport>;
+const callsReport = object({
+  count: number,
+  /** Calls that are meant to wait do not count here. */
+  slowestMs: number,
+  failures: list(object({ code: text, count: number })),
+});
+
+/** What this member has seen in the last five minutes. */
+export type InstabilityReport = ReturnType<typeof instabilityReport>;
+const instabilityReport = object({
+  failovers: number,
+  /** Its own leaderships that ended without a transfer. The reason is `blocked`, `cut-off` or `unknown`. */
+  losses: list(object({ reason: text, count: number, blockedMs: number })),
+  /** The members whose connections broke and came back most often. */
+  reconnections: list(object({ peer: peerId, count: number })),
+});
+
 /**
  * One member's view of a group. A client that could not observe the group gets only the fields up to `votersConnected`.
  */
@@ -122,6 +141,8 @@ const groupReport = object({
   voters: number,
   /** Only two members may vote, so a single failure can stop the group. */
   isPair: optional(boolean),
+  /** This member votes, but its disk is full or stuck. Since 0.12.0. */
+  cannotStore: optional(boolean),
   votersConnected: number,
   name: optional(text),
   /** Since 0.9.0. */
@@ -138,6 +159,9 @@ const groupReport = object({
   position: optional(number),
   /** Commands applied in a second, over the last half minute. */
   perSecond: optional(number),
+  /** Each is undefined if there is nothing to report. Since 0.12.0. */
+  calls: optional(callsReport),
+  instability: optional(instabilityReport),
   /** Only on the leader: committed log entries that the slowest reachable voter has not acknowledged yet. */
   lag: optional(number),
   /** Undefined if the group runs a custom state machine. */

@@ -98,6 +98,16 @@ export const METRICS = {
     "group",
     "Elections that this member won after it lost its leader. Transfers do not count.",
   ),
+  groupLeadershipLost: gauge(
+    "group_recent_leadership_losses",
+    "group, reason",
+    "Leaderships that this member lost in the last five minutes. The reason is blocked (its event loop), cut-off or unknown.",
+  ),
+  groupReconnections: gauge(
+    "group_recent_reconnections",
+    "group",
+    "How often a connection to a member broke and came back in the last five minutes. Restarts do not count.",
+  ),
   groupCommitIndex: gauge("group_commit_index", "group", "Last log entry that this member knows to be committed."),
   groupAppliedIndex: gauge("group_applied_index", "group", "Last log entry that this member has applied."),
   groupCommandsApplied: counter(
@@ -105,11 +115,26 @@ export const METRICS = {
     "group",
     "Commands applied since the group was formed, restored or recovered.",
   ),
+  groupCalls: counter(
+    "group_calls_total",
+    "group",
+    "Calls of the application and of gateway clients that ended on this node.",
+  ),
+  groupCallsFailed: counter(
+    "group_calls_failed_total",
+    "group, code",
+    "Those calls that failed, by error code. A `Rejection`, an abort, or an error that the caller causes is not a failure.",
+  ),
+  groupSlowestCall: gauge(
+    "group_slowest_call_seconds",
+    "group",
+    "The slowest of those calls in the last minute, except calls that are meant to wait.",
+  ),
   groupCommandsWaiting: gauge("group_commands_waiting", "group", "Calls on this node that are waiting for a result."),
   groupCommandsFailed: counter(
     "group_commands_failed_total",
     "group, code",
-    "Failed calls on this node, by error code or `aborted`.",
+    "Failed commands of this node, including rejections and retries, by error code or `aborted`.",
   ),
   groupCommandSeconds: histogram(
     "group_command_seconds",

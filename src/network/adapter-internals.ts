@@ -37,6 +37,8 @@ export interface NodeInternals {
   isInService(group: string): boolean;
   /** Whether the member of this group is offline only because it lacks entries that its leader has. */
   isCatchingUp(group: string): boolean;
+  /** Whether this node's disk is full or stuck for this group. */
+  cannotStore(group: string): boolean;
   /** Whether the node would be ready if it had not joined these groups. */
   isReadyWithout(groups: readonly string[]): boolean;
   /** Counts a call that a database rejected, or a transaction that runs again after a conflict, for the metrics. */

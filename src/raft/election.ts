@@ -25,6 +25,7 @@ export function beginCampaign(core: Core, { isTransfer }: { isTransfer: boolean 
   core.role = "candidate";
   core.ballot = new Ballot(core.voters);
   core.isTransferCampaign = isTransfer;
+  if (!isTransfer) core.failoverTerm = core.term;
   core.timer.restart();
   for (const voter of core.voters) askForVote(core, voter);
 }
@@ -53,6 +54,7 @@ export function onPreVoteReply(core: Core, from: MemberId, reply: PreVoteReply):
 /** Called with a term that is not above the current one. */
 export function onVoteRequest(core: Core, from: MemberId, request: VoteRequest): void {
   const { term, votedFor } = core.durability.hardState;
+  if (request.term === term && !request.isTransfer) core.failoverTerm = term;
   const isFree = votedFor === undefined || votedFor === from;
   const granted = request.term === term && isFree && !isBehind(request.last, core.last);
   if (granted && votedFor === undefined) core.durability.hardState = { term, votedFor: from };

@@ -12,6 +12,7 @@ import type {
 } from "../../inspection/index.ts";
 import { oneLine } from "../../terminal/text/index.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
+import { CALL_COLUMNS, callRowsOf, INSTABILITY_COLUMNS, instabilityRowsOf } from "./symptom-text.ts";
 
 /** Longer lines wrap, with an indent. */
 const WIDTH = 100;
@@ -63,12 +64,16 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   } = clusterStatus;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${verdictText(clusterStatus)}   ${answered} of ${nodes.length} nodes answered`];
-  const lines = problems.map(({ level, message, sinceMs }) =>
-    wrapped(`${MARK[level]} ${message} (for ${lengthOf(atMs - sinceMs)})`),
+  const lines = problems.map(({ code, level, message, sinceMs }) =>
+    wrapped(`${MARK[level]} ${message} (for ${lengthOf(atMs - sinceMs)}) [${code}]`),
   );
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
   if (groups.length > 0) parts.push(groupTable(clusterStatus));
+  const calls = callRowsOf(groups);
+  if (calls.length > 0) parts.push(table([CALL_COLUMNS, ...calls]));
+  const unstable = instabilityRowsOf(groups);
+  if (unstable.length > 0) parts.push(table([INSTABILITY_COLUMNS, ...unstable]));
   if (databasesOf(groups).length > 0) parts.push(databaseTable(groups));
   const { queues, unlisted } = queuesOf(groups);
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
@@ -116,9 +121,16 @@ function commandsText(group: GroupSummary, nodes: readonly NodeSummary[]): strin
 }
 
 function groupRow(group: GroupSummary): readonly string[] {
-  const { name, takesWrites, leader, lag, perSecond } = group;
+  const { name, takesWrites, cannotStore, leader, lag, perSecond } = group;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
-  return [name, leader ?? (takesWrites ? "" : "none"), votersText(group), `${lag ?? ""}`, rate, versionText(group)];
+  return [
+    name,
+    leader ?? (takesWrites || cannotStore ? "" : "none"),
+    votersText(group),
+    `${lag ?? ""}`,
+    rate,
+    versionText(group),
+  ];
 }
 
 export function votersText({ isLost, voters, votersConnected, missing }: GroupSummary): string {

@@ -21,7 +21,7 @@ export interface FailedWrite {
 
 export interface PackEvents {
   /** The calls from `first` to `last` were applied. */
-  onApplied(first: number, last: number): void;
+  onApplied(first: number, last: number, beginUs: number): void;
   /** @returns what the call's promise follows */
   onFailed(pack: WritePack, write: FailedWrite): Promise<Written>;
   /** No call is left in the pack. */
@@ -142,7 +142,7 @@ export class WritePack implements PackedCallers {
   }
 
   #resolveAll(from: number, results: Written[]): void {
-    this.#events.onApplied(this.#first + from, this.#first + from + results.length - 1);
+    this.#events.onApplied(this.#first + from, this.#first + from + results.length - 1, this.beginUs);
     for (let i = 0; i < results.length; i++) this.#resolveOne(from + i, results[i] as Written);
     results.length = 0;
   }

@@ -6,6 +6,7 @@ import {
   type GroupInternals,
   isReasonLost,
   tagOf,
+  UNCOUNTED,
 } from "../../groups/index.ts";
 import { withLazyKey } from "../queue/lazy-key.ts";
 import type { QueueParts } from "../queue/options.ts";
@@ -41,7 +42,7 @@ export interface JobReporterOptions extends GroupInternals {
 const RETRY_MS = 1_000;
 /** How long a report waits for the state machine's group or for the pacer, before another member gets its turn. */
 const WAIT_MS = 5_000;
-const EXECUTE_OPTIONS = { timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true } as const;
+const EXECUTE_OPTIONS = { timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true, ...UNCOUNTED } as const;
 /** Only a safety net, because `ReportWatcher` wakes the report. */
 const RECHECK_MS = 86_400_000;
 /** A report that finds too many others waiting behind throws returns after half of its age, up to this time. */

@@ -1,5 +1,5 @@
 import { badOption, type Deadline, type Env, type MosaikError, mosaikError, tryWithin } from "../../env/index.ts";
-import type { Group } from "../../groups/index.ts";
+import { type Group, UNCOUNTED } from "../../groups/index.ts";
 import { type CollectionGroup, internalsOf } from "../collection-group.ts";
 import type { Access } from "../member/access-types.ts";
 import type { CollectionsMember, RemoteStats } from "../member/collections-member.ts";
@@ -61,7 +61,8 @@ export class RemoteHost {
   deadlineOf({ endMs, history }: Caller): Deadline & { readonly timeoutMs: number } {
     const timeoutMs = endMs - this.nowMs;
     if (timeoutMs <= 0) throw this.offline("the request reached its `timeoutMs` before this call was done");
-    return { timeoutMs, signal: history };
+    // The gateway counts its calls when it replies.
+    return { timeoutMs, signal: history, ...UNCOUNTED };
   }
 
   /** Waits until the replica has every acknowledged write, or with `atLeast`, that position. */

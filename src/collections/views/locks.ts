@@ -10,6 +10,7 @@ import {
   limitWait,
   type Options,
 } from "../../env/index.ts";
+import { UNTIMED } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Schema } from "../../wire/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
@@ -144,17 +145,27 @@ class LocksView<K extends Key> implements Locks<K> {
 
   acquire(key: K, options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
     this.#access.assertAlone("acquire");
-    const work = async (): Promise<Lease> => ownedBy(this.#access, await this.#waitFor(key, options, METHOD.acquire));
+    const work = async (): Promise<Lease> => {
+      try {
+        return this.#onAnswer(await this.#waitFor(key, options, METHOD.acquire), UNTIMED);
+      } catch (error) {
+        throw this.#onError(error, options, UNTIMED);
+      }
+    };
     return allowUnhandled(work(), options?.signal);
   }
 
   tryAcquire(key: K, options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease | undefined> {
     this.#access.assertAlone("tryAcquire");
-    const work = async (): Promise<Lease | undefined> =>
-      ownedBy(
-        this.#access,
-        await this.#access.leases.tryAcquire(this.#makeRequest(key, options, METHOD.tryAcquire), options),
-      );
+    const work = async (): Promise<Lease | undefined> => {
+      const beginUs = this.#access.env.clock.monotonicUs();
+      try {
+        const request = this.#makeRequest(key, options, METHOD.tryAcquire);
+        return this.#onAnswer(await this.#access.leases.tryAcquire(request, options), beginUs);
+      } catch (error) {
+        throw this.#onError(error, options, beginUs);
+      }
+    };
     return allowUnhandled(work(), options?.signal);
   }
 
@@ -166,17 +177,32 @@ class LocksView<K extends Key> implements Locks<K> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
-      const lease = await this.#waitFor(key, options, METHOD.run);
+      let lease: HeldLease;
+      try {
+        lease = this.#onAnswer(await this.#waitFor(key, options, METHOD.run), UNTIMED);
+      } catch (error) {
+        throw this.#onError(error, options, UNTIMED);
+      }
       try {
         // Many locks may be granted in one tick, and their callbacks must not block the renewals together.
         const { queues } = this.#access;
         for (let turn = queues.paceLockRun(); turn !== undefined; turn = queues.paceLockRun()) await turn;
-        return await whileKept(ownedBy(this.#access, lease), work);
+        return await whileKept(lease, work);
       } finally {
         await lease.release();
       }
     };
     return allowUnhandled(run(), options?.signal);
+  }
+
+  #onAnswer<L extends HeldLease | undefined>(lease: L, beginUs: number): L {
+    this.#access.outcomes?.onSuccess(beginUs);
+    return ownedBy(this.#access, lease);
+  }
+
+  #onError(error: unknown, options: Deadline | undefined, beginUs: number): unknown {
+    this.#access.outcomes?.onError(beginUs, error, options?.signal);
+    return error;
   }
 
   #waitFor(key: K, options: Deadline & Options<{ leaseMs: number }>, method: Method): Promise<HeldLease> {

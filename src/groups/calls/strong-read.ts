@@ -1,8 +1,15 @@
 import { attributeToCaller, type MosaikError } from "../../env/index.ts";
 import type { EndCall } from "../driver/group-monitor.ts";
+import type { CallOutcomes } from "./call-outcomes.ts";
 import type { CallDeadline } from "./default-timeout.ts";
 import type { MayStayUnhandled } from "./pending-call.ts";
 import type { ReadWaiter } from "./read-requests.ts";
+
+export interface QueryCall extends CallDeadline {
+  readonly beginUs: number;
+  /** Undefined if the call does not count. */
+  readonly outcomes: CallOutcomes | undefined;
+}
 
 /**
  * A strong read, which the local replica answers once the leader has confirmed it. The query is application code, so it
@@ -14,21 +21,23 @@ export class StrongRead<T> implements ReadWaiter {
   readonly defaultUs: number | undefined;
   endCall: EndCall | undefined;
   readonly #mayStayUnhandled: MayStayUnhandled;
+  readonly #call: QueryCall;
   readonly #signal: AbortSignal | undefined;
   #confirm: () => void = ignore;
   #reject: (cause: unknown) => void = ignore;
   /** Stops listening to the caller's signal. Set when the listener is added. */
   endListening: () => void = ignore;
 
-  /** @param answer - runs the query. It returns a promise if the replica cannot answer yet */
+  /** @param answer - runs the query. It returns a promise if the replica cannot answer yet, and then counts the call */
   constructor(
     answer: () => T | Promise<T>,
-    { deadlineUs, defaultUs }: CallDeadline,
+    call: QueryCall,
     mayStayUnhandled: MayStayUnhandled,
     signal: AbortSignal | undefined,
   ) {
-    this.deadlineUs = deadlineUs;
-    this.defaultUs = defaultUs;
+    this.deadlineUs = call.deadlineUs;
+    this.defaultUs = call.defaultUs;
+    this.#call = call;
     this.#mayStayUnhandled = mayStayUnhandled;
     this.#signal = signal;
     const confirmed = new Promise<void>((resolve, reject) => {
@@ -38,8 +47,11 @@ export class StrongRead<T> implements ReadWaiter {
     this.promise = confirmed.then(() => {
       try {
         const answered = answer();
-        return answered instanceof Promise ? answered.catch(this.#rethrow) : answered;
+        if (answered instanceof Promise) return answered.catch(this.#rethrow);
+        call.outcomes?.onSuccess(call.beginUs);
+        return answered;
       } catch (cause) {
+        call.outcomes?.onQueryError(call.beginUs, cause, signal);
         return this.#rethrow(cause);
       }
     }, this.#rethrow);
@@ -57,6 +69,7 @@ export class StrongRead<T> implements ReadWaiter {
   }
 
   fail(cause: unknown): void {
+    this.#call.outcomes?.onError(this.#call.beginUs, cause, this.#signal);
     this.endCall?.(cause);
     this.#reject(cause);
   }

@@ -5,15 +5,20 @@ import type { CustomStoreCalls } from "../../storage/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
 import type { NoLeaderReason } from "../calls/proposer-errors.ts";
 import type { MemberContext, MemberOptions } from "../context/member-context.ts";
+import type { EventLoopWatch } from "../driver/event-loop-watch.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
 import { peerOf } from "../log/member-id.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { MachineFailure } from "../replica/replica.ts";
 import { DelayedVersion } from "./delayed-version.ts";
 import type { DiagnosedMember } from "./diagnosed-member.ts";
+import { DroppingLinks } from "./dropping-links.ts";
+import { FailingCalls } from "./failing-calls.ts";
 import { FileProblems } from "./file-problems.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
+import { LeaderChanges } from "./leader-changes.ts";
 import { OfflineDiagnosis } from "./offline-diagnosis.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { SplitBrain } from "./split-brain.ts";
@@ -28,9 +33,10 @@ const VOTE_QUIET_MS = 60_000;
 
 export interface HealthOptions
   extends MemberOptions,
-    Pick<MemberContext, "compatibility" | "connections" | "roles" | "diskSpace"> {
+    Pick<MemberContext, "compatibility" | "connections" | "roles" | "diskSpace" | "stats"> {
   readonly group: string;
   readonly member: DiagnosedMember;
+  readonly eventLoop: Pick<EventLoopWatch, "blocks">;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
@@ -46,6 +52,9 @@ export class Health {
   readonly lastVoters: LastVoters;
   readonly lagging: LaggingVoters;
   readonly splitBrain: SplitBrain;
+  readonly leaderChanges: LeaderChanges;
+  readonly droppingLinks: DroppingLinks;
+  readonly #failingCalls: FailingCalls;
   readonly #options: HealthOptions;
   readonly #voters: VoterHealth;
   readonly #diagnosis: OfflineDiagnosis;
@@ -66,10 +75,18 @@ export class Health {
     this.lastVoters = new LastVoters(options);
     this.lagging = new LaggingVoters(options);
     this.splitBrain = new SplitBrain(options, describe);
+    this.leaderChanges = new LeaderChanges(options, options.eventLoop);
+    this.droppingLinks = new DroppingLinks(options, describe);
+    this.#failingCalls = new FailingCalls(options, () => this.isCatchingUp);
     this.#pair = new TwoVoterWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
     this.#zoneMajority = new ZoneMajority(options, describe);
-    this.#voters = new VoterHealth({ ...options, describe, lastVoters: this.lastVoters });
+    this.#voters = new VoterHealth({
+      ...options,
+      describe,
+      lastVoters: this.lastVoters,
+      droppingLinks: this.droppingLinks,
+    });
     const sources = {
       roleProblems: this.#roleProblems,
       fileProblems: this.#fileProblems,
@@ -90,6 +107,11 @@ export class Health {
   /** This member is offline, although its group has a leader that serves. */
   get isCatchingUp(): boolean {
     return this.#voters.catchUp !== undefined;
+  }
+
+  /** This member's disk is full, rejects writes or does not respond. */
+  get cannotStore(): boolean {
+    return this.#options.diskSpace.isFull || this.#options.member.raftNode?.driver.isDiskStuck === true;
   }
 
   /** The voters, as far as this member can know them. See `VoterHealth.all`. */
@@ -221,6 +243,17 @@ export class Health {
     this.#voters.reportLost(isWitness);
   }
 
+  /**
+   * Updates the problems that report a symptom, whatever its cause. The node calls it once a second, so that they end
+   * on time without waking an idle member.
+   */
+  checkSymptoms(): void {
+    if (this.#options.member.isClosed) return;
+    this.#failingCalls.check();
+    this.leaderChanges.check();
+    this.droppingLinks.check();
+  }
+
   #logVersionSwitch(): void {
     const { logger, group, member } = this.#options;
     const [previous, version] = [this.#version, member.raftNode?.replica.agreed?.version];
@@ -269,8 +302,9 @@ export class Health {
   }
 
   /** Notes how a connection to a member ended. */
-  recordClosed(peer: PeerId, close: LinkClose): void {
-    this.#voters.recordClosed(peer, close);
+  recordClosed(connection: MemberConnection, close: LinkClose): void {
+    this.#voters.recordClosed(connection.peer, close);
+    this.droppingLinks.onDisconnected(connection, close);
   }
 
   /** Logs a new leader and a damaged file, and reports the voters once the leader is lost. */

@@ -1,5 +1,6 @@
 import { type ProblemCode, utcText } from "../../env/index.ts";
 import type { CatchUpState } from "./catch-up-state.ts";
+import { reconnectedText } from "./dropping-links.ts";
 
 /** A voter that this member is not connected to, as messages name it. */
 export interface MissingVoter {
@@ -168,16 +169,24 @@ export function heldByObserver(group: string): OfflineReason {
 }
 
 /** The message for a group that has lost a voter but still has a quorum. */
-export function voterLost(group: string, count: number, missing: readonly MissingVoter[], one: MissingVoter): string {
+export function voterLost(
+  group: string,
+  count: number,
+  missing: readonly MissingVoter[],
+  one: MissingVoter & { readonly reconnections?: number },
+): string {
   const seen = count - missing.length;
   const left = seen - majorityOf(count);
   const more = left === 0 ? "one more failure would stop group" : `${left + 1} more failures would stop group`;
+  const what = `voter ${silence(one)}; ${more} \`${group}\``;
+  const { reconnections = 0 } = one;
+  if (reconnections > 1) return `${what}. It ${reconnectedText(reconnections)}, so check the network to it and its MTU`;
   // With one of three voters lost, both others are needed even after it is removed.
   const isWorthRemoving = seen - majorityOf(seen) > left;
   const remove = isWorthRemoving
     ? ". If it is permanently lost and cannot be replaced, remove it with `mosaik remove`"
     : "";
-  return `voter ${silence(one)}; ${more} \`${group}\`. Restart it or start a replacement${remove}`;
+  return `${what}. Restart it or start a replacement${remove}`;
 }
 
 function silence({ who, heardMs }: MissingVoter): string {

@@ -5,6 +5,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { peerOf } from "../log/member-id.ts";
 import { type CatchUpState, catchUpStateOf, highestCommitOf } from "./catch-up-state.ts";
+import type { DroppingLinks } from "./dropping-links.ts";
 import type { HealthOptions } from "./health.ts";
 import type { LastVoters } from "./last-voters.ts";
 import { type MissingVoter, type OfflineView, voterLost } from "./offline-reason.ts";
@@ -31,6 +32,7 @@ interface VoterHealthOptions
   > {
   readonly describe: (peer: PeerId) => string;
   readonly lastVoters: Pick<LastVoters, "newerThan">;
+  readonly droppingLinks: Pick<DroppingLinks, "countOf">;
 }
 
 /**
@@ -220,7 +222,8 @@ export class VoterHealth {
     const missing = this.missingDetails;
     for (const peer of silent) {
       this.#lost.set(peer, true);
-      const text = voterLost(group, this.count, missing, this.#missingVoterInfo(peer));
+      const reconnections = this.#options.droppingLinks.countOf(peer);
+      const text = voterLost(group, this.count, missing, { ...this.#missingVoterInfo(peer), reconnections });
       const quietMs = this.#closed.get(peer)?.isOrderly === true ? DEPLOY_QUIET_MS : this.logDelayMsOf([peer]);
       problems.begin("voter-lost", peer, text, { quietMs });
     }

@@ -1,9 +1,12 @@
 import { MosaikError } from "../../env/index.ts";
 import { DurationHistogram } from "../../metrics/index.ts";
+import { CallOutcomes } from "../calls/call-outcomes.ts";
 import type { StartCall } from "./group-monitor.ts";
 
 /** A member's measurements, for the metrics of its group. */
 export class MemberStats {
+  /** The application's calls, as their callers see them. The other fields count single commands. */
+  readonly outcomes: CallOutcomes;
   /** Calls of this node, from `execute` to their result. */
   readonly calls: DurationHistogram;
   /** Event-loop ticks in which the state machine applied commands. */
@@ -33,16 +36,25 @@ export class MemberStats {
    */
   readonly #begunUs: number[] = [];
   #appliedCount = 0;
+  /** How many of those count in `outcomes`, and when the first one started. */
+  #succeededCount = 0;
+  #firstBeginUs = 0;
 
   constructor(nowUs: () => number, startCall?: StartCall) {
     this.startCall = startCall;
     this.#nowUs = nowUs;
+    this.outcomes = new CallOutcomes(nowUs);
     this.calls = new DurationHistogram(nowUs);
     this.turns = new DurationHistogram(nowUs);
   }
 
   onApplied(beginUs: number): void {
     this.#begunUs[this.#appliedCount++] = beginUs;
+  }
+
+  /** Called after `onApplied`, if the application sees that result. */
+  onSuccess(beginUs: number): void {
+    if (this.#succeededCount++ === 0) this.#firstBeginUs = beginUs;
   }
 
   onFailed(cause: unknown): void {
@@ -59,5 +71,7 @@ export class MemberStats {
     const nowUs = this.#nowUs();
     for (let at = 0; at < this.#appliedCount; at++) this.calls.add(nowUs - (this.#begunUs[at] as number));
     this.#appliedCount = 0;
+    if (this.#succeededCount > 0) this.outcomes.onSuccess(this.#firstBeginUs, this.#succeededCount);
+    this.#succeededCount = 0;
   }
 }

@@ -8,9 +8,11 @@ import { isPunched } from "../../transport/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { HistoryRecorder } from "../history-recorder.ts";
 import type {
+  CallsReport,
   CollectionsReport,
   DatabaseReport,
   GroupReport,
+  InstabilityReport,
   NodeReport,
   PeerReport,
   ReportedProblem,
@@ -23,6 +25,9 @@ import type { RecentStreamCounts, ReportedStreams } from "./recent-stream-counts
 const REPORT_VERSION = 1;
 /** Other nodes in a report, voters first. */
 const PEERS_MAX = 1_024;
+
+/** The dropping links of one group. */
+const LINKS_MAX = 8;
 
 /** Collections that are listed in a report, and locks: of one group, and of all groups together. */
 const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
@@ -120,7 +125,11 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
   const { history } = node;
   const { health } = member;
   const { voterCount: voters, votersConnected } = health;
-  const common = { id, state: member.state, voters, isPair: health.isPair || undefined, votersConnected };
+  const [isPair, cannotStore] = [
+    health.isPair || undefined,
+    (member.raftNode?.role === "voter" && health.cannotStore) || undefined,
+  ];
+  const common = { id, state: member.state, voters, isPair, cannotStore, votersConnected };
   if (!isShown(joined, access)) return common;
   const { required } = member.compatibility;
   return {
@@ -134,6 +143,8 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     missingIds: health.missingVoters,
     position: member.position,
     perSecond: history.perSecond(id, member),
+    calls: reportCalls(member),
+    instability: reportInstability(member),
     lag: lagOf(member),
     collections: reportCollections(id, node),
     database: reportDatabase(member),
@@ -143,6 +154,18 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     requiredCommandCount: required?.requiredCommands.length,
     pendingVersion: member.compatibility.pendingVersion,
   };
+}
+
+function reportCalls({ stats }: JoinedMember["member"]): CallsReport | undefined {
+  const { count, slowestMs, failures } = stats.outcomes.recent;
+  if (count === 0) return undefined;
+  return { count, slowestMs: Math.ceil(slowestMs), failures: [...failures].map(([code, count]) => ({ code, count })) };
+}
+
+function reportInstability({ health }: JoinedMember["member"]): InstabilityReport | undefined {
+  const { failoverCount: failovers, losses } = health.leaderChanges;
+  const reconnections = health.droppingLinks.reconnections.toSorted((a, b) => b.count - a.count).slice(0, LINKS_MAX);
+  return failovers + losses.length + reconnections.length === 0 ? undefined : { failovers, losses, reconnections };
 }
 
 function reportDatabase({ file, raftNode, isOnline }: JoinedMember["member"]): DatabaseReport | undefined {

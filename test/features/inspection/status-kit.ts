@@ -38,7 +38,7 @@ export async function startShop(
   return { ada, bob, waitFor };
 }
 
-export function statusCommand(nodes: Nodes, code: CommandCode = inspection) {
+export function statusCommand(nodes: Nodes, code: CommandCode = inspection, address = "10.0.0.1:7000") {
   const env = nodes.world.env("client");
   const identity = Identity.fromSeed(hashBytes("client"));
   const transport = nodes.wire.transport({ env, identity, address: "10.9.9.9:1" });
@@ -54,7 +54,7 @@ export function statusCommand(nodes: Nodes, code: CommandCode = inspection) {
   const surveyor = new code.Surveyor({
     env,
     inspector,
-    addresses: ["10.0.0.1:7000"],
+    addresses: [address],
     graceMs: 1_500,
     timeoutMs: 5_000,
   });

@@ -19,6 +19,7 @@ import { RelayedLinks } from "./relayed-links.tsx";
 import { Services } from "./services.tsx";
 import { StalledQueues } from "./stalled-queues.tsx";
 import { Streams } from "./streams.tsx";
+import { Symptoms } from "./symptoms.tsx";
 import { Verdict } from "./verdict.tsx";
 
 function App() {
@@ -49,6 +50,7 @@ function App() {
           <>
             <Problems {...clusterStatus} />
             <Groups {...clusterStatus} />
+            <Symptoms {...clusterStatus} />
             <Databases {...clusterStatus} />
             <Nodes {...clusterStatus} />
             <RelayedLinks {...clusterStatus} />

@@ -43,7 +43,7 @@ export function Groups({ groups }: DashboardData) {
 }
 
 function GroupRow(group: GroupSummary) {
-  const { name, takesWrites, leader, voters, votersConnected, lag, perSecond } = group;
+  const { name, takesWrites, cannotStore, leader, voters, votersConnected, lag, perSecond } = group;
   const [level, state] = !takesWrites
     ? (["down", "cannot accept writes"] as const)
     : votersConnected < voters
@@ -54,7 +54,7 @@ function GroupRow(group: GroupSummary) {
       <th scope="row">
         <Sign level={level} /> {name} <span class="hidden">{state}</span>
       </th>
-      <td data-label="Leader">{leader ?? (takesWrites ? "–" : <b class="down">none</b>)}</td>
+      <td data-label="Leader">{leader ?? (takesWrites || cannotStore ? "–" : <b class="down">none</b>)}</td>
       <td data-label="Voters" class="voters">
         <span>
           <Dots here={votersConnected} all={voters} /> {votersText(group)}

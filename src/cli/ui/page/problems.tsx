@@ -21,7 +21,10 @@ export function Problems({ problems, notes, atMs, statusOptions }: DashboardData
             <Sign level={level === "advisory" ? "degraded" : level} />
             <div>
               <p>
-                <Sentence text={message} /> <span class="soft">(for {lengthOf(atMs - sinceMs)})</span>
+                <Sentence text={message} />{" "}
+                <span class="soft">
+                  (for {lengthOf(atMs - sinceMs)}) [{code}]
+                </span>
               </p>
               <Commands
                 // A lost group is usually known only by its id, which no command accepts.

@@ -1,0 +1,62 @@
+import { callRowsOf, instabilityRowsOf } from "../../commands/symptom-text.ts";
+import type { DashboardData } from "../dashboard-data.ts";
+
+/** Each group's failed and slowest calls, failovers and reconnections, in the same words as `mosaik status`. */
+export function Symptoms({ groups }: DashboardData) {
+  return (
+    <>
+      <TextTable
+        id="calls"
+        title="Calls in the last minute"
+        columns={["Calls", "Slowest", "Failed", "Errors"]}
+        rows={callRowsOf(groups)}
+      />
+      <TextTable
+        id="instability"
+        title="Failovers and reconnections"
+        columns={["Last 5 minutes"]}
+        rows={instabilityRowsOf(groups)}
+      />
+    </>
+  );
+}
+
+interface TextTableProps {
+  readonly id: string;
+  readonly title: string;
+  /** The columns after the group's name. The last one has the longest text. */
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+function TextTable({ id, title, columns, rows }: TextTableProps) {
+  if (rows.length === 0) return null;
+  return (
+    <section aria-labelledby={id}>
+      <h2 id={id}>{title}</h2>
+      <table>
+        <thead>
+          <tr>
+            {["Group", ...columns].map((column) => (
+              <th key={column} scope="col">
+                {column}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(([group, ...cells], row) => (
+            <tr key={row}>
+              <th scope="row">{group}</th>
+              {columns.map((column, at) => (
+                <td key={column} data-label={column} class={at === columns.length - 1 ? "whole most" : undefined}>
+                  {cells[at] || "–"}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}

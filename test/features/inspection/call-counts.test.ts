@@ -1,0 +1,138 @@
+// Which calls count, and which of them count as failures.
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { it } from "node:test";
+import { simulatedGateway } from "../../support/gateway.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { withDatabase } from "../sqlite/kit.ts";
+import { callsOf, type Member, Stock, seriesOf, startShop } from "./symptoms-kit.ts";
+
+const SOON = { timeoutMs: 500 };
+const slowestOf = ({ network }: Pick<Member, "network">, group: string): number =>
+  seriesOf(network, "group_slowest_call_seconds", group)[""] ?? 0;
+
+scenario(
+  "a command or query that throws is a failure, but a rejection, bad input or an abort is not",
+  async (nodes) => {
+    const { ada, bob } = await startShop(nodes);
+    const { orders } = bob;
+    for (const how of ["cash", "throw", "reject"]) {
+      await Promise.allSettled([
+        orders.execute({ pay: how }),
+        orders.query({ price: how }),
+        orders.query({ price: how }, { consistency: "weak" }),
+      ]);
+    }
+    await rejects(orders.execute({ refund: 1 } as never));
+    await rejects(orders.query({ price: "cash" }, { signal: AbortSignal.abort() }));
+    const abort = new AbortController();
+    nodes.cut(["bob"], ["ada", "cyd"]);
+    const sent = orders.execute({ pay: "cash" }, { signal: abort.signal });
+    await nodes.sleep(100);
+    abort.abort();
+    await rejects(sent, { code: "outcome-unknown" });
+    await rejects(orders.query({ price: "cash" }, SOON), { code: "group-offline" });
+    deepEqual(callsOf(bob.network, "orders"), { all: 13, "command-failed": 1, "query-failed": 2, "group-offline": 1 });
+    deepEqual(callsOf(ada.network, "orders"), { all: 0 });
+    equal(seriesOf(bob.network, "group_commands_failed_total", "orders")["command-rejected"], 1);
+  },
+);
+
+scenario("a call of a collection counts once, however many commands it takes", async (nodes) => {
+  const { ada, bob, cyd } = await startShop(nodes);
+  const appends = [ada, bob, cyd].flatMap(({ stock }) =>
+    Array.from({ length: 5 }, () => stock.update("tea", (text = "") => `${text}x`)),
+  );
+  await Promise.all([...appends, ...Array.from({ length: 10 }, (_, at) => bob.stock.set(`${at}`, ""))]);
+  ok(
+    (seriesOf(bob.network, "group_commands_failed_total", "shop")["command-rejected"] ?? 0) > 0,
+    "no call was retried",
+  );
+  await rejects(
+    bob.stock.update("tea", () => "", { ifPosition: 1 }),
+    { code: "condition-failed" },
+  );
+  await bob.shop.sync();
+  await bob.mails.add("hello");
+  await bob.locks.acquire("held");
+  await nodes.sleep(30_000);
+  deepEqual(callsOf(bob.network, "shop"), { all: 19 }, "renewals are not the application's calls");
+});
+
+scenario("writes, locks and queues count their failures, but not the timeout of a wait", async (nodes) => {
+  const { ada, bob } = await startShop(nodes);
+  await ada.locks.acquire("held");
+  await rejects(bob.locks.acquire("held", { timeoutMs: 20_000 }), { code: "timeout" });
+  await rejects(bob.mails.run("hello", { timeoutMs: 20_000 }), { code: "timeout" });
+  deepEqual(callsOf(bob.network, "shop"), { all: 2 });
+  ok(slowestOf(bob, "shop") < 0.1);
+  nodes.cut(["bob"], ["ada", "cyd"]);
+  await bob.shop.when.noQuorum();
+  const calls = [
+    bob.stock.set("tea", "1", SOON),
+    bob.stock.update("cake", () => "1", SOON),
+    bob.shop.sync(SOON),
+    bob.locks.tryAcquire("free", SOON),
+    bob.mails.add("hello", { timeoutMs: 2_000 }),
+  ];
+  await Promise.all(calls.map((call) => rejects(call, { code: "group-offline" })));
+  deepEqual(callsOf(bob.network, "shop"), { all: 7, "group-offline": 5 });
+  ok(Math.abs(slowestOf(bob, "shop") - 2) < 0.2, `${slowestOf(bob, "shop")}`);
+  await nodes.sleep(60_000);
+  equal(slowestOf(bob, "shop"), 0);
+});
+
+scenario("a write that waits for its group to form counts once, with its whole wait", async (nodes) => {
+  const join = async (name: string) => (await nodes.start(name)).collections.join("shop", { expect: 2 });
+  const stock = (await join("ada")).collection(Stock);
+  const [late, written] = [stock.delete("tea", SOON), stock.delete("cake")];
+  await rejects(late, { code: "group-offline" });
+  await nodes.sleep(3_000);
+  await join("bob");
+  await written;
+  const network = nodes.network("ada");
+  deepEqual(callsOf(network, "shop"), { all: 2, "group-offline": 1 });
+  ok(slowestOf({ network }, "shop") > 3);
+});
+
+scenario("a gateway counts each call of its clients once, for the call's group", async (nodes) => {
+  const { bob } = await startShop(nodes);
+  const token = "a token that is long enough for a gateway";
+  const gateway = simulatedGateway({ group: bob.shop, collections: [Stock], machines: [bob.orders], token });
+  nodes.onClose(gateway.close);
+  const send = async (...calls: readonly unknown[]): Promise<number> => {
+    const body = JSON.stringify({ calls, ...SOON });
+    const response = await gateway.fetch("", { method: "POST", headers: { authorization: `Bearer ${token}` }, body });
+    await response.text();
+    return response.status;
+  };
+  await send(["stock", "set", "tea", "1"], ["stock", "get", "tea"], ["secrets", "get", "key"]);
+  await send(["orders", "execute", { pay: "throw" }], ["orders", "query", { price: "throw" }]);
+  await send(["orders", "execute", { pay: "reject" }], ["orders", "query", { price: "cash" }]);
+  deepEqual(callsOf(bob.network, "shop"), { all: 3 });
+  deepEqual(callsOf(bob.network, "orders"), { all: 4, "command-failed": 1, "query-failed": 1 });
+  nodes.cut(["bob"], ["ada", "cyd"]);
+  equal(await send(["stock", "set", "tea", "2"]), 200);
+  await nodes.sleep(15_000);
+  equal(await send(["stock", "get", "tea"], ["stock", "get", "cake"]), 503);
+  deepEqual(callsOf(bob.network, "shop"), { all: 6, "outcome-unknown": 1, "group-offline": 2 });
+});
+
+it("a database counts writes behind the writer lock, and a transaction as one call", () =>
+  withDatabase({ migrations: ["CREATE TABLE sales (item UNIQUE)"] }, async ({ sim, nodes, dbs: [db, other] }) => {
+    const { network } = nodes[1];
+    const insert = "INSERT INTO sales VALUES ('tea')";
+    await other.transaction(async (tx) => {
+      await tx.query(insert);
+      await tx.query("SELECT * FROM sales");
+    });
+    await rejects(other.query(insert), { code: "command-rejected" });
+    deepEqual(callsOf(network, "shop"), { all: 2 });
+    const holder = db.connect();
+    await holder.query("BEGIN");
+    await sim.sleep(100);
+    await rejects(other.query(insert, [], SOON), { code: "group-offline" });
+    await rejects(other.connect().query("BEGIN", [], { timeoutMs: 2_000 }), { code: "group-offline" });
+    await holder.close();
+    deepEqual(callsOf(network, "shop"), { all: 4, "group-offline": 2 });
+    ok(Math.abs(slowestOf({ network }, "shop") - 2) < 0.2);
+  }));
