@@ -248,7 +248,7 @@ type OwnInvariantName =
   | "stuck-disk"
   /** A stuck disk's queue is bounded. */
   | "bounded-memory"
-  /** No node reports a problem of `NEVER_WHEN_HEALTHY`, unless the run has injected its cause. */
+  /** No node reports a problem of `NEVER_WHEN_HEALTHY` or `SYMPTOMS`, unless the run has injected its cause. */
   | "no-false-problem"
   /** A busy member keeps up. */
   | "keeps-up"

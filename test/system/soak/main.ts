@@ -3,7 +3,9 @@
  * npm run soak -- --service --check FILE [--json]
  *
  * Runs a whole service from the pack, under load and with constant live data, and exits with 1 if a process grows beyond the bounds of `verdict.ts`,
- * if a graceful restart loses a request, if a timer or a job's outcome is lost, or if a member reports a problem of `NEVER_WHEN_HEALTHY`.
+ * if a graceful restart loses a request, if a timer or a job's outcome is lost, or if a member reports a problem of `NEVER_WHEN_HEALTHY`
+ * or `SYMPTOMS`.
+ *
  * `member-0`, the client and the backup command run throughout, while the other two members restart, and observers come and go.
  *
  * By default, the load is as high as the host allows, and quiet groups would take days to fill their logs. With `--steady`, customers pause between

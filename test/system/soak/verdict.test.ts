@@ -111,3 +111,10 @@ test("a problem that no restart explains fails the run, even if only one sample 
   const reporting = (seconds: number) => ({ problemCodes: seconds === 30 ? ["voter-lost", "timers-late"] : [] });
   deepEqual(problemsOf(reporting, "member-1"), ["member-1 reported `timers-late`: see its log"]);
 });
+
+test("a symptom fails the run", () => {
+  for (const code of ["calls-failing", "leader-changing", "link-dropping", "queue-stalled"]) {
+    const problems = problemsOf(() => ({ problemCodes: [code] }), "member-1");
+    deepEqual(problems, [`member-1 reported \`${code}\`: see its log`]);
+  }
+});

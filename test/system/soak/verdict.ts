@@ -4,7 +4,7 @@
  * A busy group compacts its log every few minutes, but a quiet one only after hours, so even a trough rises with the quiet logs. The bound therefore
  * includes the entries that the logs have gained between the two troughs.
  */
-import { NEVER_WHEN_HEALTHY } from "../../sim/invariants/never-when-healthy.ts";
+import { NEVER_WHEN_HEALTHY, SYMPTOMS } from "../../sim/invariants/never-when-healthy.ts";
 import { costOfEntries, GROWTH_MAX, type Measure, MIB, RSS_BYTES_MAX } from "./bounds.ts";
 import type { Counts, ProcessSample, Sample } from "./sample.ts";
 
@@ -74,9 +74,9 @@ export function verdictOf(samples: readonly Sample[]): Verdict {
 
 function falseProblemsOf(process: string, samples: readonly Sample[]): string[] {
   const codes = new Set(samplesOf(process, samples).flatMap(({ problemCodes = [] }) => problemCodes));
-  return NEVER_WHEN_HEALTHY.filter((code) => codes.has(code)).map(
-    (code) => `${process} reported \`${code}\`: see its log`,
-  );
+  return [...new Set([...NEVER_WHEN_HEALTHY, ...SYMPTOMS])]
+    .filter((code) => codes.has(code))
+    .map((code) => `${process} reported \`${code}\`: see its log`);
 }
 
 function compactionsIn(samples: readonly ProcessSample[]): Record<string, number> {
