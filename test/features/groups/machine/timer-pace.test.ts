@@ -1,5 +1,5 @@
 // Timers wait for deliveries only if the outbox is about to fill. Discarding messages stands in for a delivery.
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import {
   type ApplyContext,
   defineMachine,
@@ -107,6 +107,7 @@ scenario("a burst of timers leaves room for commands, until its queue takes noth
   await nodes.sleep(500);
   await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is nearly full/);
   await nodes.sleep(11_000);
+  await rejects(orders.execute({ pay: null }), { code: "group-full" });
   await expectProblem(nodes, "ada", "timers-delayed", /the outbox of group `shop` is full/);
   const { problems } = nodes.network("ada").status();
   equal(
