@@ -12,17 +12,16 @@ import {
   whenAborted,
 } from "../../env/index.ts";
 import { OPERATION_TYPES } from "../state/index.ts";
+import { ReadyWrites, type RoomChecks } from "./ready-writes.ts";
 import { encodedBytesMax } from "./write-helpers.ts";
 import {
   CallIndex,
   type CallKeys,
   canConflict,
-  insertInOrder,
   keysOf,
   keysOfRerun,
   type OrderedCall,
   type OrderedRequest,
-  removeInOrder,
 } from "./write-order.ts";
 
 /** What a waiting call counts in addition to its command, so that small writes are bounded too. */
@@ -31,8 +30,8 @@ const CALL_BYTES = 1_024;
 const RECHECK_MS = 20;
 /** How long a release waits for the writes under its lock. That outlasts the place of a dead process in the line. */
 const RELEASE_MS = 5_000;
-/** Stands for the writes of a remote client. It has no keys, because the client keeps them in order. */
-const REMOTE: OrderedRequest = { operations: [] };
+/** Stands for the writes of a remote session. It has no keys, because the client keeps them in order. */
+const REMOTE: OrderedRequest = { operations: [], remoteRequest: {} };
 
 /** A wait ends at `lastUs` on the monotonic clock, or when `signal` aborts. */
 export interface WaitLimit {
@@ -40,10 +39,8 @@ export interface WaitLimit {
   readonly signal: AbortSignal | undefined;
 }
 
-export interface WriteQueueOptions {
+export interface WriteQueueOptions extends RoomChecks {
   readonly env: Env;
-  /** Whether the window can take another write of any size. */
-  readonly hasRoom: () => boolean;
   /** The order of the call's place in the group's line. Undefined if it has none. */
   readonly placeOf: (number: number) => number | undefined;
   /** Gives up that place, if there is one. */
@@ -54,8 +51,10 @@ interface Call extends OrderedCall {
   readonly request: OrderedRequest;
   /** The call was computed from reads, so any attempt may have to be repeated. */
   readonly canConflict: boolean;
-  /** What it counts toward the limit. */
+  /** The size of its command, if it was admitted to wait. */
   bytes: number;
+  /** What it counts toward the limit. */
+  countedBytes: number;
   /** An attempt is in flight. */
   isSent: boolean;
   /** The call has waited for another call to the same keys. */
@@ -94,8 +93,7 @@ export class WaitingWrites {
   readonly #sent = new CallIndex<Call>("footprint");
   /** The calls in flight that change what they have read. */
   readonly #changing = new CallIndex<Call>("claims");
-  /** The attempts that wait for room, by number. */
-  readonly #ready: Call[] = [];
+  readonly #ready: ReadyWrites<Call>;
   #bytes = 0;
   #isScheduled = false;
   #recheck: Timer | undefined;
@@ -103,6 +101,7 @@ export class WaitingWrites {
 
   constructor(options: WriteQueueOptions) {
     this.#options = options;
+    this.#ready = new ReadyWrites(options, (call) => this.#earlierBlocker(call) !== undefined);
   }
 
   get isEmpty(): boolean {
@@ -111,7 +110,7 @@ export class WaitingWrites {
 
   /** A new write has to wait, whatever its keys are. */
   get lacksRoom(): boolean {
-    return this.#ready.length > 0 || !this.#options.hasRoom();
+    return !this.#ready.isEmpty || !this.#options.hasRoom() || this.#options.isBacklogged();
   }
 
   /**
@@ -135,10 +134,10 @@ export class WaitingWrites {
     if (isFull) throw notApplied(FULL, request);
     const call = this.#track(number, request, keys);
     call.wasBlocked = mayConflict && this.#earlierBlocker(call) !== undefined;
-    call.bytes = CALL_BYTES;
     for (const steps of [request.operations, request.preconditions ?? []])
       for (const step of steps) call.bytes += encodedBytesMax(step);
-    this.#bytes += call.bytes;
+    call.countedBytes = CALL_BYTES + call.bytes;
+    this.#bytes += call.countedBytes;
     this.#blocking.add(call);
     return true;
   }
@@ -172,7 +171,7 @@ export class WaitingWrites {
       if (this.#isClosed) throw closedBeforeSending();
       const stop = (): void => {
         call.attempt = undefined;
-        removeInOrder(this.#ready, call);
+        this.#ready.delete(call);
         timer.cancel();
         stopListening();
       };
@@ -189,14 +188,14 @@ export class WaitingWrites {
       const timer = env.after(leftMs, () => fail(notApplied(TIMED_OUT, call.request)));
       const stopListening = whenAborted(signal, fail);
       call.attempt = { send: go, fail };
-      insertInOrder(this.#ready, call);
+      this.#ready.add(call);
       this.#schedule();
     });
   }
 
-  /** Like `wait`, for a remote client's writes, which wait only for room. The gateway limits their memory. */
-  waitForRoom<T>(number: number, limit: WaitLimit, send: () => Promise<T>): Promise<T> {
-    this.#track(number, REMOTE, keysOf(REMOTE));
+  /** Like `wait`, for a remote session's writes, which wait only for room. The gateway limits their memory. */
+  waitForRoom<T>(number: number, bytes: number, limit: WaitLimit, send: () => Promise<T>): Promise<T> {
+    this.#track(number, REMOTE, keysOf(REMOTE)).bytes = bytes;
     return this.wait(number, limit, send).finally(() => this.end(number));
   }
 
@@ -244,7 +243,7 @@ export class WaitingWrites {
     this.#calls.delete(number);
     this.#blocking.delete(call);
     this.#markAnswered(call);
-    this.#bytes -= call.bytes;
+    this.#bytes -= call.countedBytes;
     this.#wake(call);
     for (const resolve of call.onEnd) resolve();
   }
@@ -287,6 +286,7 @@ export class WaitingWrites {
       keys,
       canConflict: canConflict(request),
       bytes: 0,
+      countedBytes: 0,
       isSent: false,
       wasBlocked: false,
       wasRejected: false,
@@ -319,7 +319,7 @@ export class WaitingWrites {
 
   #wake({ blocked }: Call): void {
     if (blocked.length === 0) return;
-    for (const call of blocked.splice(0)) if (call.attempt !== undefined) insertInOrder(this.#ready, call);
+    for (const call of blocked.splice(0)) if (call.attempt !== undefined) this.#ready.add(call);
     this.#schedule();
   }
 
@@ -329,12 +329,12 @@ export class WaitingWrites {
 
   /** Attempts run the application's functions, so they must not start while the member notifies its listeners. */
   #schedule(): void {
-    if (this.#isScheduled || this.#ready.length === 0) return;
+    if (this.#isScheduled || this.#ready.isEmpty) return;
     this.#isScheduled = true;
     queueMicrotask(() => {
-      while (this.#ready.length > 0 && this.#options.hasRoom()) this.#tryToSend(this.#ready.shift() as Call);
+      for (let call = this.#ready.take(); call !== undefined; call = this.#ready.take()) this.#tryToSend(call);
       this.#isScheduled = false;
-      if (this.#ready.length === 0) return;
+      if (this.#ready.isEmpty) return;
       this.#recheck ??= this.#options.env.after(RECHECK_MS, () => {
         this.#recheck = undefined;
         this.#schedule();

@@ -5,7 +5,7 @@ import type { Request } from "./access-types.ts";
 
 export type OrderedRequest = Pick<
   Request<unknown>,
-  "operations" | "preconditions" | "isComputed" | "failure" | "orderedAt" | "values"
+  "operations" | "preconditions" | "isComputed" | "failure" | "orderedAt" | "values" | "remoteRequest"
 >;
 
 /** A key that a call reads or writes. Undefined: the whole collection. */

@@ -38,7 +38,7 @@ export class WriteBacklog {
   }
 
   /** @throws `overloaded`, without calling `send` */
-  async whenRoom<T>(caller: Caller, send: () => Promise<T>): Promise<T> {
+  async whenRoom<T>(caller: Caller, bytes: number, send: () => Promise<T>): Promise<T> {
     const { member, nowMs, timeMs } = this.#host;
     if (!member.lacksRoom) return send();
     const leftMs = caller.endMs - nowMs;
@@ -46,9 +46,10 @@ export class WriteBacklog {
       leftMs - Math.min(ATTEMPT.msMax, leftMs * ATTEMPT.share),
       caller.notAfterMs - timeMs - DELIVERY_MS,
     );
+    const limit = { lastUs: (nowMs + waitMs) * 1_000, signal: caller.interruption() };
     let isSent = false;
     try {
-      return await member.waitForRoom({ lastUs: (nowMs + waitMs) * 1_000, signal: caller.interruption() }, () => {
+      return await member.waitForRoom(bytes, limit, () => {
         isSent = true;
         return send();
       });

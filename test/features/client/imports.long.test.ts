@@ -18,6 +18,7 @@ const Tills = defineLocks("tills");
 const Chores = defineQueue<string, string>("chores");
 const Scans = defineQueue<string>("scans");
 const PHOTO = "x".repeat(10_000);
+const LARGE = PHOTO.repeat(90);
 const LINK = { delayMs: 20, mbitPerSecond: 5 };
 
 async function openBranch(sim: Sim) {
@@ -154,7 +155,13 @@ inBranch("a release and a job's result pass the writes that wait in a gateway", 
   const lease = await client.collection(Tills).acquire("a");
   const [{ finish }] = await startJobs(shop, client.collection(Chores), "sweep");
   const filled = fillLink(shop);
-  const waiting = connect().collection(Photos).set(-1, "last");
+  const waiting = Promise.all(
+    times(3, (at) =>
+      connect()
+        .collection(Photos)
+        .set(at - 3, LARGE),
+    ),
+  );
   await shop.sim.sleep(100);
   finish("clean");
   await lease.release();
@@ -163,13 +170,13 @@ inBranch("a release and a job's result pass the writes that wait in a gateway", 
   equal(head.collection(Chores).get("sweep")?.state, "done");
   equal(head.collection(Photos).has(-1), false);
   await Promise.all([filled, waiting]);
-  equal(branch.collection(Photos).get(-1), "last");
+  equal(branch.collection(Photos).get(-1), LARGE);
 });
 
 inBranch("a write that times out in a gateway's backlog is not applied", async (shop) => {
   const filled = fillLink(shop);
   const request = { session: "a-session-of-this-test", seq: 1, timeoutMs: 2_000 };
-  const { answers } = await shop.post({ ...request, calls: times(2, () => ["photos", "set", -1, "late"]) });
+  const { answers } = await shop.post({ ...request, calls: times(2, () => ["photos", "set", -1, PHOTO.repeat(45)]) });
   for (const { error } of answers) deepEqual([error.code, error.outcome], ["overloaded", "not-applied"]);
   equal(answers.length, 2);
   await filled;
@@ -188,6 +195,64 @@ inBranch("a client's writes keep their order in a gateway's backlog", async (sho
   );
   await filled;
   ok(String(shop.head.collection(Photos).get(-1)).startsWith("29x"));
+});
+
+inBranch("clients' writes do not wait for their member's whole import", async (shop) => {
+  const { sim, head, connect, post } = shop;
+  const lease = await connect().collection(Tills).acquire("a");
+  let isImported = false;
+  const imported = fillLink(shop).then(() => (isImported = true));
+  await sim.sleep(1_000);
+  const written = Promise.all([
+    ...times(20, (at) =>
+      connect()
+        .collection(Photos)
+        .set(-1 - at, "small"),
+    ),
+    post({ calls: [["photos", "set", -21, "without a session"]] }),
+    connect().collection(Photos).set(-22, LARGE),
+  ]);
+  const arrived = () => times(22, (at) => -1 - at).filter((key) => head.collection(Photos).has(key)).length;
+  await sim.sleep(3_000);
+  equal(arrived(), 21);
+  await sim.sleep(4_000);
+  deepEqual([arrived(), isImported], [22, false]);
+  await Promise.all([imported, written]);
+  ok(lease.isHeld);
+});
+
+inBranch("a client's write passes an import of small rows that fills its member's window", async ({ branch, post }) => {
+  const rows = times(12_000, (key) => branch.collection(Photos).set(key, ""));
+  const { answers } = await post({ session: "a-session-of-this-test", seq: 1, calls: [["photos", "set", -1, ""]] });
+  const last = (await Promise.all(rows)).at(-1);
+  ok(answers[0].position < (last?.position ?? 0), JSON.stringify(answers));
+});
+
+inBranch("a member's import keeps its order, and half of the link, next to the import of clients", async (shop) => {
+  const { sim, head, branch, connect } = shop;
+  const own = times(125, (key) => branch.collection(Photos).set(key, PHOTO.repeat(10), { timeoutMs: 60_000 }));
+  const remote = times(30, async (client) => {
+    const photos = connect().collection(Photos);
+    for (let at = 1; at <= 2; at++) await photos.set(-10 * client - at, PHOTO.repeat(10));
+  });
+  await sim.sleep(15_000);
+  const keys = [...head.collection(Photos).keys()];
+  const ownShare = keys.filter((key) => key >= 0).length / keys.length;
+  ok(ownShare > 0.45 && ownShare < 0.65, `the member had ${ownShare} of the link`);
+  const positions = (await Promise.all(own)).map(({ position }) => position);
+  deepEqual(
+    positions,
+    positions.toSorted((a, b) => a - b),
+  );
+  await Promise.all(remote);
+});
+
+inBranch("a request without a session keeps its order behind the member's write to one of its keys", async (shop) => {
+  const filled = fillLink(shop);
+  const calls = [30, -1].map((key) => ["photos", "set", key, "remote"]);
+  const [{ answers }] = await Promise.all([shop.post({ calls, timeoutMs: 60_000 }), filled]);
+  ok(answers[0].position < answers[1].position, JSON.stringify(answers));
+  equal(shop.branch.collection(Photos).get(30), "remote");
 });
 
 /** Puts the observer 32 seconds behind, and resolves with the last position. */
