@@ -104,7 +104,10 @@ function operations({ isQuick }: Plan): Operation[] {
     inFlight(64),
     inFlight(256, { leader: 150_000, follower: 100_000 }),
     perSecond(`execute-many-${MANY}`, "commands", { leader: 1_500_000, follower: 1_000_000 }, (member) =>
-      member.call("many", MANY, MANY_IN_FLIGHT, durationMs),
+      member.call("many", "add", MANY, MANY_IN_FLIGHT, durationMs),
+    ),
+    perSecond("execute-many-records", "commands", undefined, (member) =>
+      member.call("many", "record", MANY, MANY_IN_FLIGHT, durationMs),
     ),
     perSecond("strong-reads-256", "strong reads", { leader: 211_200, follower: 211_200 }, (member) =>
       member.call("strongReads", 256, durationMs),

@@ -10,6 +10,7 @@ import {
   type Row,
   UNTIMED_MS,
   type Warmth,
+  warmUpByCount,
 } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { type JobSide, startBullmq, startJobGroup } from "./job-sides.ts";
@@ -17,9 +18,6 @@ import { KEPT_JOBS, MAX_BYTES, timeLoneJobs } from "./jobs.ts";
 import { type KeyedSide, keyedGroup, serverSide } from "./keyed-sides.ts";
 import { BULLMQ, ifAvailable, REDIS_REPLICATED, REDLOCK, rawPair, rawPingPong } from "./peers.ts";
 import { startRedlock, startReplicatedRedis } from "./redis.ts";
-
-/** On a slow host, a whole warm-up would outlast the timeout of one call. */
-const WARM_UP_STEP = 2_000;
 
 /** One system, ready for the operations that it is compared on. */
 interface Side {
@@ -135,8 +133,7 @@ async function measureOne(
   links?: DelayedLinks,
 ): Promise<Row> {
   const counts = loneCounts(plan, warmth);
-  for (let left = counts.warmUp; left > 0; left -= WARM_UP_STEP)
-    for (const side of [ours, peer]) await side.time(operation, Math.min(left, WARM_UP_STEP));
+  await warmUpByCount([ours, peer], counts.warmUp, (side, count) => side.time(operation, count));
   await links?.setDelay(DELAY_US);
   const count = links === undefined ? counts.sample : Math.ceil(counts.sample / 4);
   const hasGoal = plan.otherBuild === undefined && warmth === "warm";

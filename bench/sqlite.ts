@@ -13,7 +13,7 @@ import {
   WARMTHS,
   type Warmth,
   WrongResult,
-  warmUpMs,
+  warmUpByCount,
 } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { ifAvailable, POSTGRES } from "./peers.ts";
@@ -28,9 +28,14 @@ interface Workload {
   readonly inFlight: number;
   /** One short call at a time, which is measured both cold and warm. */
   readonly isLone?: true;
+  /** The number of calls before the first sample, if not `WARM_UP_PER_CALLER` for each in flight. */
+  readonly warmUp?: number;
   /** The ratio to reach. */
   readonly target?: number;
 }
+
+/** Concurrent calls share batches, so the code that runs once for each batch needs more calls to get warm. */
+const WARM_UP_PER_CALLER = 1_000;
 
 const WORKLOADS: readonly Workload[] = [
   { case: "insert-1", metric: "inserts", operation: "insert", inFlight: 1, isLone: true, target: 0.7 },
@@ -40,7 +45,13 @@ const WORKLOADS: readonly Workload[] = [
   { case: "weak-read-64", metric: "weak reads by key", operation: "weakRead", inFlight: 64, target: 6 },
   { case: "transaction-16", metric: "transactions of four statements", operation: "transfer", inFlight: 16 },
   { case: "mixed-16", metric: "90% strong reads and 10% inserts", operation: "mixed", inFlight: 16 },
-  { case: "transaction-1000", metric: "transactions of 1,000 inserts", operation: "importRows", inFlight: 1 },
+  {
+    case: "transaction-1000",
+    metric: "transactions of 1,000 inserts",
+    operation: "importRows",
+    inFlight: 1,
+    warmUp: 16,
+  },
 ];
 
 /** A database, and the process that calls it. */
@@ -91,13 +102,18 @@ async function startMembers(hosts: Hosts, name: string): Promise<Side> {
 async function compare(plan: Plan, workload: Workload, warmth: Warmth, ours: Side, peer: Side): Promise<Row> {
   const { operation, inFlight, isLone, target, metric } = workload;
   const counts = loneCounts(plan, warmth);
-  const lone = (countMax: number) => ({ inFlight, durationMs: UNTIMED_MS, countMax });
+  const counted = (countMax: number) => ({ inFlight, durationMs: UNTIMED_MS, countMax });
   // This also opens PostgreSQL's connections, and prepares its statements on each.
-  const warmUp = isLone ? lone(Math.min(counts.warmUp, counts.sample)) : { inFlight, durationMs: warmUpMs(plan) / 2 };
-  // Lone calls alternate as their samples do. A side that was idle during the other one's whole warm-up was a quarter slower.
-  for (let round = 0; round < (isLone ? counts.warmUp / counts.sample : 1); round++)
-    for (const { client } of [ours, peer]) await client.call("rate", operation, warmUp);
-  const shape = isLone ? lone(counts.sample) : { inFlight, durationMs: plan.isQuick ? 300 : 1_500 };
+  if (isLone) {
+    // Lone calls alternate as their samples do. A side that was idle during the other one's whole warm-up was a quarter slower.
+    for (let round = 0; round < counts.warmUp / counts.sample; round++)
+      for (const { client } of [ours, peer])
+        await client.call("rate", operation, counted(Math.min(counts.warmUp, counts.sample)));
+  } else {
+    const count = plan.isQuick ? inFlight : (workload.warmUp ?? WARM_UP_PER_CALLER * inFlight);
+    await warmUpByCount([ours, peer], count, ({ client }, step) => client.call("rate", operation, counted(step)));
+  }
+  const shape = isLone ? counted(counts.sample) : { inFlight, durationMs: plan.isQuick ? 300 : 1_500 };
   const hasTarget = target !== undefined && warmth === "warm" && plan.otherBuild === undefined;
   const what: Case = {
     bench: "sqlite",

@@ -5,11 +5,21 @@ const { defineMachine, MosaikError, Network } = await built("index.js");
 
 const Counter = defineMachine("bench-counter", {
   state: () => ({ total: 0 }),
-  commands: { add: (state, amount) => (state.total += amount) },
+  commands: {
+    add: (state, amount) => (state.total += amount),
+    record: (state, { amount }) => (state.total += amount),
+  },
   queries: { total: (state) => state.total },
 });
 
 const BEAT_MS = 5;
+
+/** The commands of `many`. Each adds one to the total. */
+const COMMANDS = {
+  add: () => ({ add: 1 }),
+  // Each pair of keys has the same length and first letter, which is the hardest case for the codec's cache of keys.
+  record: (at) => ({ record: { type: "sale", time: at, createdAt: at, createdBy: "shop", amount: 1 } }),
+};
 
 export class Member {
   #secret;
@@ -60,8 +70,8 @@ export class Member {
   }
 
   /** Commands per second. */
-  async many(size, inFlight, durationMs) {
-    const commands = Array.from({ length: size }, () => ({ add: 1 }));
+  async many(name, size, inFlight, durationMs) {
+    const commands = Array.from({ length: size }, (_, at) => COMMANDS[name](at));
     const operation = async () => {
       await this.#group.executeMany(commands);
       this.#acknowledged += size;
