@@ -1,11 +1,21 @@
 import { type Env, tryWithin } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
 import { hiddenQueuesOf } from "./outbox/report-name.ts";
 import { idempotencyKeyOf } from "./queue/idempotency-key.ts";
 import { type JobSearch, type SlicedSearch, searchJobs } from "./queue/job-search.ts";
 import { type QueueNumbers, queueNumbers } from "./queue/queue-stats.ts";
-import { type JobPage, jobItem, jobItems, type KeyOfJob, SCHEDULES, scheduleItems } from "./queue/raw-job-items.ts";
+import {
+  detailedJobItem,
+  type JobItem,
+  type JobPage,
+  jobItems,
+  type KeyOfJob,
+  SCHEDULES,
+  scheduleItems,
+  withWorkerName,
+} from "./queue/raw-job-items.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 import type { QueueCollection } from "./state/queue/index.ts";
 
@@ -60,6 +70,7 @@ export async function readContent(
   env: Env,
   member: Pick<CollectionsMember, "requireState" | "history" | "opened" | "until" | "queues">,
   { collection, key, known, page, search }: ContentRequest,
+  nameOf: (peer: PeerId) => string | undefined,
   signal: AbortSignal,
 ): Promise<Content> {
   if (collection === "") return listOf(member.requireState());
@@ -75,10 +86,12 @@ export async function readContent(
   const queue = state.queues.get(collection);
   if (queue === undefined && page === undefined) return { ...contentOf(state, collection, key), history, opened };
   const keyOf: KeyOfJob = (job) => idempotencyKeyOf(member.queues.options.group, collection, job);
+  const named = (item: JobItem): JobItem => withWorkerName(item, nameOf);
   return {
     ...contentOf(state, collection, search === undefined ? key : undefined, 0),
-    items: queue === undefined || search !== undefined ? [] : jobsOf(queue, key, page, keyOf),
-    search: search && searchJobs(queue, { ...search, limit: Math.min(search.limit, ITEMS_MAX) }, keyOf),
+    items: queue === undefined || search !== undefined ? [] : jobsOf(queue, key, page, keyOf).map(named),
+    search:
+      search && mapMatches(searchJobs(queue, { ...search, limit: Math.min(search.limit, ITEMS_MAX) }, keyOf), named),
     ...(page?.state === SCHEDULES && scheduleItems(queue, page, ITEMS_MAX)),
     queue: queueNumbers(state, collection, env.clock.wallMs()),
     history,
@@ -91,10 +104,15 @@ function jobsOf(
   id: string | undefined,
   page: JobPage | undefined,
   keyOf: KeyOfJob,
-): Content["items"] {
+): readonly JobItem[] {
   if (id === undefined) return jobItems(queue, page ?? { state: "", offset: 0, limit: ITEMS_MAX }, ITEMS_MAX);
   const job = queue.entries.get(id);
-  return job === undefined ? [] : [jobItem(job, true, keyOf)];
+  return job === undefined ? [] : [detailedJobItem(queue, job, keyOf)];
+}
+
+function* mapMatches(search: SlicedSearch, change: (item: JobItem) => JobItem): SlicedSearch {
+  const { matched, items } = yield* search;
+  return { matched, items: items.map(change) };
 }
 
 export function listOf(state: CollectionsState): Content {

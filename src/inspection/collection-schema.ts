@@ -26,6 +26,8 @@ const sentJob = object({
   priority: optionalFinite,
   attempts: number,
   worker: optional(text),
+  /** Sent if the member knows it, even after that node has stopped. Since 0.12.0. */
+  workerName: optional(text),
   addedAtMs: number,
   dueAtMs: number,
   startedAtMs: optional(number),
@@ -43,6 +45,15 @@ const sentJob = object({
   ),
   progress: optionalBase64,
   result: optionalBase64,
+  /** Since 0.12.0. */
+  waits: optional(
+    object({
+      /** The earlier job of its `key`. */
+      behind: optional(object({ id: text, state: text })),
+      /** A member does not know it if it has got the job from a snapshot. */
+      postponedAtMs: optional(number),
+    }),
+  ),
 });
 
 const sentItem = object({

@@ -113,9 +113,16 @@ export async function listSchedules(call: JobsCall, group: string, name: string)
   return EXIT.done;
 }
 
+/** A member that runs 0.11.0 does not say what a job waits for, and one that has just started knows no stopped worker. */
+function hasDetails({ items }: ReadCollection): boolean {
+  return items.every(
+    ({ job }) => job?.waits !== undefined && (job.worker === undefined || job.workerName !== undefined),
+  );
+}
+
 export async function showJob(call: JobsCall, group: string, name: string, id: string): Promise<number> {
   const hasKey = ({ items }: ReadCollection): boolean => items.every(({ job }) => job?.idempotencyKey !== undefined);
-  const { jobs, outdated } = await readQueue(call, group, name, { key: id }, hasKey);
+  const { jobs, outdated } = await readQueue(call, group, name, { key: id }, hasKey, hasDetails);
   const [job] = jobs;
   if (job === undefined) {
     const text = `job not found in \`${group}/${name}\`: check the ID. Ended jobs are only kept for a while`;
@@ -129,6 +136,7 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
     state: job.state,
     value: valueText(job),
     key: job.key,
+    behind: job.behind && `${job.behind.id} (${job.behind.state}), an earlier job of this key`,
     idempotency: job.idempotencyKey,
     priority: job.priority,
     attempts: job.attempts,
@@ -136,6 +144,7 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
     added: timeOf(job.addedAtMs),
     due: timeOf(job.dueAtMs),
     started: timeOf(job.startedAtMs),
+    postponed: timeOf(job.postponedAtMs) ?? (job.isPostponed && "by its last attempt"),
     ended: timeOf(job.endedAtMs),
     progress: jsonOf(job.progress),
     result: jsonOf(job.result),
@@ -156,13 +165,17 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
   return EXIT.done;
 }
 
-/** @throws `CliFailure` if there is no such queue, or no member can answer */
+/**
+ * @param isPreferred - the other members are asked for such an answer too, but the first one will do
+ * @throws `CliFailure` if there is no such queue, or no member can answer
+ */
 async function readQueue(
   call: JobsCall,
   group: string,
   collection: string,
   request: Pick<Parameters<CollectionReader["readCompletely"]>[0], "key" | "page" | "search">,
   isComplete: (content: ReadCollection) => boolean = () => true,
+  isPreferred: (content: ReadCollection) => boolean = () => true,
 ): Promise<ReadQueue> {
   const { weak, typed } = call.values;
   const { storedValue } = await import("../../inspection/index.ts");
@@ -171,11 +184,15 @@ async function readQueue(
     const reader = survey.reader(group, call.settings.groupSecret);
     // Any member can serve the read, but only those that have opened the queue know its codec.
     const definitions = await reader.definitions(collection, call.signals.asked);
-    const { content, outdated } = await reader.readCompletely(
-      { ...request, collection, isCurrent: !weak, known: undefined },
-      isComplete,
-      call.signals.asked,
-    );
+    const read = (isWanted: typeof isComplete) =>
+      reader.readCompletely(
+        { ...request, collection, isCurrent: !weak, known: undefined },
+        isWanted,
+        call.signals.asked,
+      );
+    const first = await read(isComplete);
+    const second = isPreferred(first.content) ? undefined : await read(isPreferred).catch(() => undefined);
+    const { content, outdated } = second?.outdated.length === 0 ? second : first;
     const kind = content.kind ?? definitions.find((one) => one?.kind !== undefined)?.kind;
     const queue = queueOf(content, kind, `${group}/${collection}`);
     const hasCodec = [content.opened, ...definitions].some((one) => one?.hasCodec === true);
@@ -210,16 +227,26 @@ function shownJob({ key, value }: ReadItem, job: NonNullable<ReadItem["job"]>, r
   const plain = (base64: string | undefined): unknown =>
     base64 === undefined ? undefined : decoded(Buffer.from(base64, "base64"));
   const known = hasCodec ? undefined : decoded(value);
+  const { workerName, waits, ...fields } = job;
+  // Without a failure, only `postpone` can have delayed a job that has run.
+  const isDelayedByAttempt = job.state === "delayed" && job.startedAtMs !== undefined && job.failure === undefined;
   return {
     id: String(key),
-    ...job,
+    ...fields,
+    ...waits,
+    isPostponed: waits?.postponedAtMs !== undefined || isDelayedByAttempt || undefined,
     value: known,
     valueBase64: known === undefined ? Buffer.from(value ?? []).toString("base64") : undefined,
-    worker: job.worker && nameOf(job.worker),
+    worker: job.worker && workerText(job.worker, nameOf(job.worker), workerName),
     progress: plain(job.progress),
     result: plain(job.result),
     failure: job.failure && { ...job.failure, data: plain(job.failure.data) },
   };
+}
+
+/** @param label - tells running nodes with the same name apart. For any other node, it is only the start of the id */
+function workerText(id: string, label: string, rememberedName: string | undefined): string {
+  return id.startsWith(label) ? (rememberedName ?? label) : label;
 }
 
 function valueText({ value, valueBase64 }: ShownJob): string {

@@ -1,3 +1,4 @@
+import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { ContentItem } from "../state/index.ts";
 import {
@@ -13,7 +14,7 @@ import { failureOf } from "./outcome-codec.ts";
 /** A job for a reader that does not have the queue's definition. Its id is the `key`. */
 export interface JobItem extends ContentItem {
   /** Plain JSON. Progress, results and the `data` of a failure are encoded, and in base64. */
-  readonly job: object;
+  readonly job: { readonly worker: PeerId | undefined };
 }
 
 /** Returns a job's idempotency key, which may take a hash of its value. */
@@ -80,6 +81,31 @@ export function jobItem(record: JobRecord, isFull: boolean, keyOf?: KeyOfJob): J
     result: isFull ? base64Of(record.result) : undefined,
   };
   return { key: id, value, position, job };
+}
+
+/** A job that a request names: all of its fields, and what it waits for. */
+export function detailedJobItem(queue: QueueCollection, record: JobRecord, keyOf: KeyOfJob): JobItem {
+  const item = jobItem(record, true, keyOf);
+  const waits = { behind: jobAheadOf(queue, record), postponedAtMs: queue.postponedAtMs.get(record) };
+  const job = { ...item.job, waits };
+  return { ...item, job };
+}
+
+/** A reader knows only the names of running nodes, but a member also remembers those that have stopped. */
+export function withWorkerName(item: JobItem, nameOf: (peer: PeerId) => string | undefined): JobItem {
+  const job = { ...item.job, workerName: item.job.worker && nameOf(item.job.worker) };
+  return { ...item, job };
+}
+
+/** The earlier job of its `key` that a due job waits for: a running one if the key is at its limit, or else the first. */
+function jobAheadOf(queue: QueueCollection, { id, lane, state }: JobRecord): { id: string; state: string } | undefined {
+  if (lane === undefined || state !== "waiting") return undefined;
+  const slots = queue.lane(lane)?.isFull === true ? queue.indexes.slots.leading(() => true) : [];
+  const ahead = (slots.find((slot) => slot.lane === lane && slot.id !== id) ?? queue.headOf(lane))?.id;
+  // A handler keeps its slot for a while after its job was deleted.
+  return ahead === undefined || ahead === id
+    ? undefined
+    : { id: ahead, state: queue.entries.get(ahead)?.state ?? "deleted" };
 }
 
 function failureFields(stored: StoredFailure, isFull: boolean): object {

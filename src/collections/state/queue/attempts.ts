@@ -186,6 +186,7 @@ function putBack(
   if (delayMs === 0) requeue(edit, job, job.lane !== undefined);
   if (failure === undefined) job.attempts--;
   else job.failure = failure;
+  if (failure === undefined && delayMs !== undefined) edit.queue.postponedAtMs.set(job, edit.store.nowMs);
   edit.putJob(known, job);
 }
 

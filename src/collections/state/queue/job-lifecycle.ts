@@ -53,6 +53,8 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   job.wakeAtMs = 0;
   requeue(edit, job, known.holdsPlace);
   job.dueAtMs = dueAtOnRetry(edit, known);
+  const postponedAtMs = edit.queue.postponedAtMs.get(known);
+  if (postponedAtMs !== undefined) edit.queue.postponedAtMs.set(job, postponedAtMs);
   edit.putJob(known, job);
 }
 
