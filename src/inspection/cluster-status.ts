@@ -187,7 +187,9 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   const names = new Names(survey);
   const lostGroups = summarizeLostGroups(mergeOutdatedObservers(reportedBy(survey)), survey.reports, only);
   const views = viewsOf(survey.reports, lostGroups.ids).filter(([id]) => only === undefined || id === only.id);
-  const all = preferRestoringNode(lostGroups.problems).filter(({ group }) => only === undefined || group === only.id);
+  const all = preferReplacedVoters(preferRestoringNode(lostGroups.problems)).filter(
+    ({ group }) => only === undefined || group === only.id,
+  );
   const groups = views
     .map(([id, members]) => groupOf(id, members, names, only?.name))
     .map((group): GroupSummary => (lostGroups.ids.includes(group.id) ? { ...group, ...LOST } : group));
@@ -382,8 +384,29 @@ function preferRestoringNode(all: readonly NodeProblem[]): readonly NodeProblem[
       by.groups.some(({ id, voters }) => id === group && voters === 0) &&
       by.problems.some((one) => one.code === "restore-failed" && one.group === group),
   );
+  return preferring(restoring, all);
+}
+
+/**
+ * Not every member can tell that a voter has come back as a new node. The others would suggest recovering the group,
+ * although its data is intact.
+ */
+function preferReplacedVoters(all: readonly NodeProblem[]): readonly NodeProblem[] {
+  const informed = all.filter(
+    ({ code, group, by }) =>
+      code === "no-quorum" && by.groups.some(({ id, hasReplacedVoter }) => id === group && hasReplacedVoter),
+  );
+  // A remaining voter knows more of the missing ones than the new nodes do.
+  const byVoters = informed.filter(({ group, by }) =>
+    by.groups.some(({ id, voterIds }) => id === group && voterIds?.includes(by.id)),
+  );
+  return preferring(byVoters, preferring(informed, all));
+}
+
+/** Drops the other nodes' reports of the same problems in the same groups. */
+function preferring(preferred: readonly NodeProblem[], all: readonly NodeProblem[]): readonly NodeProblem[] {
   return all.filter(
-    (one) => restoring.includes(one) || !restoring.some(({ code, group }) => code === one.code && group === one.group),
+    (one) => preferred.includes(one) || !preferred.some(({ code, group }) => code === one.code && group === one.group),
   );
 }
 

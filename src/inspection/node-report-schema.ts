@@ -155,6 +155,8 @@ const groupReport = object({
   voterIds: optional(texts),
   /** The ids of the voters that this member cannot reach. */
   missingIds: optional(texts),
+  /** A new node has the address or the name of a missing voter. Since 0.12.0. */
+  hasReplacedVoter: optional(boolean),
   /** Commands that this member applied. */
   position: optional(number),
   /** Commands applied in a second, over the last half minute. */

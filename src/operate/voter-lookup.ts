@@ -1,6 +1,7 @@
 import { isLabelOf, labelPeers, type PeerDirectory } from "../discovery/index.ts";
 import { type JoinedMember, type KnownVoters, peerOf } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
+import type { MemberId } from "../raft/index.ts";
 import { OperatorError } from "./messages.ts";
 
 /** The minimum length of an id prefix. */
@@ -22,6 +23,8 @@ export interface VoterReport {
   readonly isConnected: boolean;
   /** The wall clock at the last sign of life of a voter that is not connected. */
   readonly heardMs?: number | undefined;
+  /** What a new node has of a voter that is not connected. `identity`: it has a different store. Since 0.12.0. */
+  readonly newNodeHas?: "address" | "name" | "identity" | undefined;
   /** The last entry of its log, if it is connected. */
   readonly last?: { readonly index: number; readonly term: number } | undefined;
 }
@@ -43,6 +46,7 @@ export function reportVoters({ directory, knownVoters }: Voters, { member }: Joi
       isThisNode,
       isConnected,
       heardMs: isConnected ? undefined : knownVoters.get(id)?.heardMs,
+      ...(!isConnected && { newNodeHas: newNodeOf(member, voter) }),
       last: isThisNode ? member.status().last : isConnected ? connection?.status.last : undefined,
     };
   });
@@ -50,6 +54,11 @@ export function reportVoters({ directory, knownVoters }: Voters, { member }: Joi
   return reports
     .map((voter) => ({ ...voter, label: labels.get(voter.id) }))
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+}
+
+function newNodeOf(member: JoinedMember["member"], voter: MemberId): VoterReport["newNodeHas"] {
+  const hasNewStore = member.isOnDisk && member.connections.get(peerOf(voter)) !== undefined;
+  return hasNewStore ? "identity" : member.health.resemblanceTo(voter);
 }
 
 /** The name of a voter in a sentence. */

@@ -10,6 +10,8 @@ import { nameOf, silenceOf } from "./voter-text.ts";
 const NO_NODE =
   "no node specified: pass `--data-dir DIR` or set MOSAIK_DATA_DIR. For an in-memory group, pass `--at HOST:PORT` or set MOSAIK_BOOTSTRAP";
 
+const CHECK_DATA_DIR = "Check `dataDir` or MOSAIK_DATA_DIR there, and that the volume is mounted, before you recover.";
+
 export const recover = defineCommand({
   name: "recover",
   parameters: "GROUP",
@@ -77,6 +79,11 @@ function planText(plan: RecoveryPlan, nowMs: number, options: string, remote: st
       "\n",
     ),
   ];
+  const replaced = voters.filter(({ newNodeHas }) => newNodeHas !== undefined).map(nameOf);
+  if (replaced.length > 0)
+    parts.push(
+      `${replaced.join(" and ")} most likely started with a wrong or empty data directory.\n${CHECK_DATA_DIR}`,
+    );
   if (refusal !== undefined) {
     const peers = refusal.peers.map((peer) => nameOf(voters.find(({ id }) => id === peer) ?? { id: peer, name: "" }));
     const those = peers.length === 0 ? "" : ` (${peers.join(", ")})`;
@@ -103,10 +110,10 @@ function voterLines(voters: readonly VoterReport[], nowMs: number): readonly str
     .sort((a, b) => b.term - a.term || b.index - a.index)[0];
   const width = Math.max(0, ...voters.map((voter) => nameOf(voter).length));
   return voters.map((voter) => {
-    const { last, isThisNode } = voter;
+    const { last, isThisNode, newNodeHas } = voter;
     const name = nameOf(voter).padEnd(width);
     if (last === undefined) {
-      return `  ${name}   ${silenceOf(voter, nowMs)}`;
+      return `  ${name}   ${silenceOf(voter, nowMs)}${newNodeHas === undefined ? "" : `, and a new node has its ${newNodeHas}`}`;
     }
     const isNewest = last.term === newest?.term && last.index === newest.index;
     const log = `log ends at entry ${last.index} of Raft term ${last.term}${isNewest ? ", the newest available" : ""}`;

@@ -15,6 +15,7 @@ export interface DiagnosedMember {
   readonly state: GroupState;
   readonly isReady: boolean;
   readonly isClosed: boolean;
+  readonly isOnDisk: boolean;
   readonly precedence: { readonly isOutranked: boolean; readonly reason: string | undefined };
   readonly unreachableLeader: { readonly reason: string | undefined };
   status(): MemberStatus;

@@ -1,6 +1,7 @@
 import { describePeer } from "../../discovery/index.ts";
 import { DEPLOY_QUIET_MS, type GroupState, isError, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
 import type { CustomStoreCalls } from "../../storage/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
 import type { NoLeaderReason } from "../calls/proposer-errors.ts";
@@ -20,6 +21,7 @@ import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import { LeaderChanges } from "./leader-changes.ts";
 import { OfflineDiagnosis } from "./offline-diagnosis.ts";
+import type { Resemblance } from "./replaced-voters.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { SplitBrain } from "./split-brain.ts";
 import { TwoVoterWarning } from "./two-voter-warning.ts";
@@ -126,6 +128,16 @@ export class Health {
   /** Voters that this node can reach, itself included. */
   get votersConnected(): number {
     return this.#voters.connectedCount;
+  }
+
+  /** See `VoterHealth.resemblanceTo`. */
+  resemblanceTo(voter: MemberId): Resemblance | undefined {
+    return this.#voters.resemblanceTo(voter);
+  }
+
+  /** A new node has the address or the name of a voter that this member is waiting for. */
+  get hasReplacedVoter(): boolean {
+    return this.#voters.awaited?.missing.some(({ newNodeHas }) => newNodeHas !== undefined) === true;
   }
 
   /** Voters that this node cannot reach. */

@@ -1,6 +1,7 @@
 import { type ProblemCode, utcText } from "../../env/index.ts";
 import type { CatchUpState } from "./catch-up-state.ts";
 import { reconnectedText } from "./dropping-links.ts";
+import type { Resemblance } from "./replaced-voters.ts";
 
 /** A voter that this member is not connected to, as messages name it. */
 export interface MissingVoter {
@@ -8,6 +9,8 @@ export interface MissingVoter {
   readonly who: string;
   /** The wall-clock time of the last contact. Undefined if there was none. */
   readonly heardMs: number | undefined;
+  /** Set if a new node has taken its place. */
+  readonly newNodeHas?: Resemblance | undefined;
 }
 
 /** A different incarnation of the group that serves, while this member's has no quorum. */
@@ -80,9 +83,11 @@ const FIX_IN_MEMORY =
 /** An unreachable voter may be running behind a partition or with an empty disk, where a restart does not help. */
 const FIX_ON_DISK =
   "start those that are down, scaling up if need be, and check the network to those that are running. If they or their disks are permanently lost, run `mosaik recover` on exactly one node, which loses the writes that only they had";
+const WRONG_DATA_DIR =
+  "a voter that comes back as a new node has most likely started with a wrong or empty data directory: check its `dataDir` and its volume, and restart it";
 const DISCARD_EVERYWHERE = "stop all nodes, run `mosaik discard` for this group on each";
 const FIX_BLOCKED_RESTORE = `a node still has the old group, so the backup was not restored: ${DISCARD_EVERYWHERE}, and run \`mosaik restore\` again`;
-const FIX_WITHOUT_STORES = `voters have restarted without their data. If you discarded it, a node still has the old group: ${DISCARD_EVERYWHERE}, and repeat any \`mosaik restore\`. If it was lost, run \`mosaik recover\` on exactly one node, which loses the writes that only those voters had`;
+const FIX_WITHOUT_STORES = `voters have restarted without their data. If their data directory is wrong or not mounted, correct that. If you discarded the data, a node still has the old group: ${DISCARD_EVERYWHERE}, and repeat any \`mosaik restore\`. If it was lost, run \`mosaik recover\` on exactly one node, which loses the writes that only those voters had`;
 
 /** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline(view: OfflineView): OfflineReason {
@@ -146,10 +151,13 @@ export function catchingUp(
   return { code: "waiting", text, isCatchingUp: true };
 }
 
-function adviceWithoutQuorum({ rival, isInMemory, isDormant, isRestoreBlocked, mayBeDiscarded }: OfflineView): string {
+function adviceWithoutQuorum(view: OfflineView): string {
+  const { rival, voters, isInMemory, isDormant, isRestoreBlocked, mayBeDiscarded } = view;
   if (rival === undefined) {
     if (isDormant === true) return "they are running without this group: deploy a release that joins it";
     if (isRestoreBlocked === true) return FIX_BLOCKED_RESTORE;
+    if (voters?.missing.some(({ newNodeHas }) => newNodeHas !== undefined))
+      return `${WRONG_DATA_DIR}. If that does not help, ${FIX_ON_DISK}`;
     if (isInMemory === true) return FIX_IN_MEMORY;
     return mayBeDiscarded === true ? FIX_WITHOUT_STORES : FIX_ON_DISK;
   }
@@ -186,13 +194,16 @@ export function voterLost(
   const remove = isWorthRemoving
     ? ". If it is permanently lost and cannot be replaced, remove it with `mosaik remove`"
     : "";
-  return `${what}. Restart it or start a replacement${remove}`;
+  const fix =
+    one.newNodeHas === undefined
+      ? "Restart it or start a replacement"
+      : `Unless you are replacing it, ${WRONG_DATA_DIR}`;
+  return `${what}. ${fix}${remove}`;
 }
 
-function silence({ who, heardMs }: MissingVoter): string {
-  return heardMs === undefined
-    ? `${who} has not been seen yet`
-    : `${who} has been unreachable since ${utcText(heardMs)}`;
+function silence({ who, heardMs, newNodeHas }: MissingVoter): string {
+  const since = heardMs === undefined ? "has not been seen yet" : `has been unreachable since ${utcText(heardMs)}`;
+  return `${who} ${since}${newNodeHas === undefined ? "" : ` (a new node has its ${newNodeHas})`}`;
 }
 
 function majorityOf(voters: number): number {

@@ -9,6 +9,7 @@ import type { DroppingLinks } from "./dropping-links.ts";
 import type { HealthOptions } from "./health.ts";
 import type { LastVoters } from "./last-voters.ts";
 import { type MissingVoter, type OfflineView, voterLost } from "./offline-reason.ts";
+import { type Resemblance, resemblanceOf } from "./replaced-voters.ts";
 import { UnresponsiveVoters } from "./unresponsive-voters.ts";
 
 /** A voter that closed gracefully is probably restarting, and one that has not been seen yet is about to start. */
@@ -27,6 +28,7 @@ interface VoterHealthOptions
     | "directory"
     | "knownVoters"
     | "isObserver"
+    | "lost"
     | "problems"
     | "events"
   > {
@@ -134,6 +136,7 @@ export class VoterHealth {
         return {
           who: describePeer(peer, directory.get(peer) ?? known ?? { name, addresses: [] }),
           heardMs: known?.heardMs,
+          newNodeHas: this.resemblanceTo(voter),
         };
       });
     return { count: newer.length, missing };
@@ -155,12 +158,40 @@ export class VoterHealth {
     return wiped.length > 0 && wiped.length * 2 >= voters.length;
   }
 
+  /** What a new node has in common with this missing voter. Undefined in memory, where every restart makes a new node. */
+  resemblanceTo(voter: MemberId): Resemblance | undefined {
+    const { member, connections, directory, knownVoters, lastVoters, lost } = this.#options;
+    const { raftNode } = member;
+    if (raftNode === undefined || !member.isOnDisk || lost.isVolatile(voter)) return undefined;
+    const listed = lastVoters.newerThan(raftNode) ?? raftNode.voters.map((one) => ({ member: one, name: "" }));
+    const entryOf = (peer: PeerId) => (peer === directory.selfId ? directory.self : directory.get(peer));
+    const voters = new Map(
+      listed.map(({ member: one, name }) => {
+        const peer = peerOf(one);
+        return [peer, knownVoters.get(peer) ?? entryOf(peer) ?? { name, addresses: [] }];
+      }),
+    );
+    const members = [{ peer: directory.selfId, status: member.status() }, ...connections.all];
+    const nonVoters = members.flatMap(
+      ({ peer, status }) => (status.canVote && !voters.has(peer) && entryOf(peer)) || [],
+    );
+    const sought = voters.get(peerOf(voter));
+    return (
+      sought &&
+      resemblanceOf(
+        sought,
+        nonVoters,
+        Array.from(voters.values(), ({ name }) => name),
+      )
+    );
+  }
+
   get unreachable(): readonly MemberId[] {
     return this.all.filter((voter) => !this.isReachable(voter));
   }
 
   get missingDetails(): readonly MissingVoter[] {
-    return this.unreachable.map((voter) => this.#missingVoterInfo(peerOf(voter)));
+    return this.unreachable.map((voter) => this.#missingVoterInfo(voter));
   }
 
   /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
@@ -220,10 +251,11 @@ export class VoterHealth {
     }
     if (!isWitness || silent.length === 0) return;
     const missing = this.missingDetails;
-    for (const peer of silent) {
+    for (const voter of this.unreachable) {
+      const peer = peerOf(voter);
       this.#lost.set(peer, true);
       const reconnections = this.#options.droppingLinks.countOf(peer);
-      const text = voterLost(group, this.count, missing, { ...this.#missingVoterInfo(peer), reconnections });
+      const text = voterLost(group, this.count, missing, { ...this.#missingVoterInfo(voter), reconnections });
       const quietMs = this.#closed.get(peer)?.isOrderly === true ? DEPLOY_QUIET_MS : this.logDelayMsOf([peer]);
       problems.begin("voter-lost", peer, text, { quietMs });
     }
@@ -250,7 +282,9 @@ export class VoterHealth {
     return Math.min(RESTART_QUIET_MS, ...quietMs);
   }
 
-  #missingVoterInfo(peer: PeerId): MissingVoter {
-    return { who: this.#options.describe(peer), heardMs: this.#options.knownVoters.get(peer)?.heardMs };
+  #missingVoterInfo(voter: MemberId): MissingVoter {
+    const { describe, knownVoters } = this.#options;
+    const peer = peerOf(voter);
+    return { who: describe(peer), heardMs: knownVoters.get(peer)?.heardMs, newNodeHas: this.resemblanceTo(voter) };
   }
 }

@@ -141,6 +141,7 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     isCatchingUp: health.isCatchingUp || undefined,
     voterIds: health.voters,
     missingIds: health.missingVoters,
+    hasReplacedVoter: health.hasReplacedVoter || undefined,
     position: member.position,
     perSecond: history.perSecond(id, member),
     calls: reportCalls(member),

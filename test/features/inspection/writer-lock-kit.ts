@@ -1,20 +1,15 @@
 /** A database on three nodes, and a transaction that keeps its writer lock. */
-import { type Database, openDatabase } from "../../../src/sqlite/index.ts";
+import type { Database } from "../../../src/sqlite/index.ts";
+import { openDatabase } from "../../compat/builds/builds.ts";
 import type { NodeOptions, Nodes } from "../../support/groups/nodes.ts";
 import { NETWORK_SECRET } from "./status-kit.ts";
 
 export const INSERT = "INSERT INTO sales VALUES ('tea')";
 
-/** @param releaseOf - the code of a node that runs a different release */
-export async function startSales(
-  nodes: Nodes,
-  releaseOf: (name: string) => (NodeOptions & { readonly open: typeof openDatabase }) | undefined = () => undefined,
-  secret?: string,
-) {
+export async function startSales(nodes: Nodes, optionsOf: (name: string) => NodeOptions = () => ({}), secret?: string) {
   const join = async (nodeName: string): Promise<Database> => {
-    const { open = openDatabase, ...options } = releaseOf(nodeName) ?? {};
-    const network = await nodes.start(nodeName, { nodeName, secret: NETWORK_SECRET, ...options });
-    return open(network, "sales", { expect: 3, secret, migrations: ["CREATE TABLE sales (item)"] });
+    const network = await nodes.start(nodeName, { nodeName, secret: NETWORK_SECRET, ...optionsOf(nodeName) });
+    return openDatabase(network, "sales", { expect: 3, secret, migrations: ["CREATE TABLE sales (item)"] });
   };
   const dbs = { ada: await join("ada"), bob: await join("bob"), cyd: await join("cyd") };
   await Promise.all(Object.values(dbs).map((db) => db.when.online()));

@@ -1,7 +1,7 @@
 // `mosaik recover` after two of three voters are lost.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
+import { renameSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { mosaik } from "../cli/mosaik.ts";
@@ -44,6 +44,20 @@ describe("mosaik recover", () => {
     const { version, refusal, voters } = JSON.parse((await recover(["--json"])).stdout);
     deepEqual([version, refusal, voters.length], [1, undefined, 3]);
     equal(await ada.call("voters"), 3);
+  });
+
+  it("says if a new node has a voter's name, before it advises a recovery", async () => {
+    const [bob] = others as [Service];
+    renameSync(bob.dataDir, `${bob.dataDir}-unmounted`);
+    const newNode = await services.start("bob", { bootstrap: ada.address, expect: 3 });
+    let stdout = "";
+    while (!stdout.includes("new node")) ({ stdout } = await recover([]));
+    match(
+      stdout,
+      /\n {2}bob {3}unreachable for \d+ s, and a new node has its name\n {2}cyd {3}unreachable for \d+ s\n/,
+    );
+    match(stdout, /\n\nbob most likely started with a wrong or empty data directory.*To proceed/s);
+    await newNode.kill();
   });
 
   it("recovers the group, with all of this node's data, using the command that the plan prints", async () => {

@@ -56,7 +56,7 @@ export interface NodeOptions extends NetworkOptions {
   /** Creates the node with the real code of a release. */
   readonly create?: typeof createNode;
   /** Replaces both `storage` and `identitySeed`. Keeps the groups and the identity of a node from one process to the next. */
-  readonly disk?: NodeDisk;
+  readonly disk?: NodeDisk | undefined;
   /** Backups that groups begin with. */
   readonly backups?: PendingRestores;
   /** The disk holds a history that the invariants have not seen, such as a recording, so they cannot check this node. */
