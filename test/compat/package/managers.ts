@@ -22,11 +22,13 @@ interface Manager {
   readonly settings?: { readonly file: string; readonly always: object; readonly forGit: object };
 }
 
+export const pnpm = (): readonly [string, string] => program("pnpm", "12.30.1", "pnpm/bin/pnpm.mjs");
+
 const MANAGERS_TRIED: readonly Manager[] = [
   { name: "npm", command: () => ["npm"] },
   {
     name: "pnpm",
-    command: () => program("pnpm", "12.30.1", "pnpm/bin/pnpm.mjs"),
+    command: pnpm,
     settings: {
       file: "pnpm-workspace.yaml",
       always: { storeDir: "store" },

@@ -9,6 +9,7 @@ import { NESTJS } from "./nestjs.ts";
 import { NEWEST } from "./newest.ts";
 import { NODES } from "./nodes.ts";
 import { NUXT } from "./nuxt.ts";
+import { OPTIONAL_PEERS } from "./optional-peers.ts";
 import { PM2 } from "./pm2.ts";
 import { PROJECTS } from "./projects.ts";
 import { COUNTER_FROM_GIT, README } from "./readme.ts";
@@ -38,6 +39,7 @@ export const TRIALS: readonly Trial[] = [
   SVELTEKIT,
   COUNTER_FROM_GIT,
   ...MANAGERS,
+  ...OPTIONAL_PEERS,
   ...PROJECTS,
   ...RUNTIMES,
   LINTERS,
