@@ -115,11 +115,11 @@ function* mapMatches(search: SlicedSearch, change: (item: JobItem) => JobItem): 
   return { matched, items: items.map(change) };
 }
 
-export function listOf(state: CollectionsState): Content {
+export function listOf(state: CollectionsState, itemsMax = ITEMS_MAX): Content {
   const items: Content["items"][number][] = [];
   const hidden = hiddenQueuesOf(state);
   for (const { name, kind, size, changedAt } of state.all) {
-    if (items.length === ITEMS_MAX) break;
+    if (items.length === itemsMax) break;
     if (!hidden.has(name)) items.push({ key: name, position: changedAt, kind: KINDS[kind].name, size });
   }
   return { kind: "collections", position: state.position, size: state.count - hidden.size, items };

@@ -22,7 +22,7 @@ interface SavedItem {
   readonly hasLifetime?: boolean;
 }
 
-/** The collections in a backup. No time passes for them, so no entry expires. */
+/** The collections in a backup. No time passes for them, so no entry expires. A read omits no items. */
 export class SavedCollections {
   readonly #builder = new StateBuilder(OPERATION_TYPES);
   /** Takes the parts of the backup, before the first read. */
@@ -31,7 +31,7 @@ export class SavedCollections {
 
   /** @throws DecodeError */
   list(): SavedContent {
-    const { items, ...rest } = listOf(this.#requireState());
+    const { items, ...rest } = listOf(this.#requireState(), Number.POSITIVE_INFINITY);
     return { ...rest, items: items.map(({ key, position, kind, size }) => ({ key, position, kind, size })) };
   }
 
@@ -44,7 +44,7 @@ export class SavedCollections {
     const collection = state.find(name);
     const entries = collection instanceof KeyedCollection ? collection.entries : undefined;
     const jobs = state.queues.get(name)?.entries;
-    const { items, ...rest } = contentOf(state, name, key);
+    const { items, ...rest } = contentOf(state, name, key, Number.POSITIVE_INFINITY);
     return {
       ...rest,
       items: items.map(({ value, ...item }) => ({

@@ -99,10 +99,10 @@ async function getFromBackup(call: GetCall, { group, collection, key }: Target, 
   const content = key === undefined ? found : withOneKey(found, call.values["key-type"]);
   // A backup has the ids of a lock's holders, but not their names.
   const print = await printerFor(call, key, (id) => id);
-  const isWhole = print.all(content, `${group}/${collection}`);
+  print.all(content, `${group}/${collection}`);
   if (key !== undefined && content.items[0]?.hasLifetime === true)
     call.output.note("the key had a TTL, deadline or lease, so it may have expired since the backup was taken");
-  return isWhole ? EXIT.done : EXIT.no;
+  return EXIT.done;
 }
 
 async function printerFor(
@@ -237,8 +237,7 @@ class Printer {
     const rest = this.#hasKey
       ? "the value is too large"
       : `${size - items.length} more entries do not fit in the response`;
-    const other =
-      kind === "queue" ? "use `mosaik jobs list`" : "read the data from an application that joins the group";
+    const other = kind === "queue" ? "use `mosaik jobs list`" : "read a backup with `--backup`";
     this.#output.note(`${rest}: pass a KEY, or ${other}`);
     return false;
   }

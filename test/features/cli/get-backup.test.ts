@@ -9,6 +9,9 @@ import { defineMachine, defineMap, defineQueue, Network } from "../../../src/ind
 import { recording } from "../../released/recordings.ts";
 import { runMain } from "./in-process.ts";
 
+/** More than a member lists. */
+const MANY = Array.from({ length: 4_100 }, (_, index) => index);
+
 describe("`mosaik get --backup`", () => {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-get-"));
   const at = (...names: string[]): string => join(folder, ...names);
@@ -30,7 +33,11 @@ describe("`mosaik get --backup`", () => {
     await flags.set("7", "string");
     await flags.set("sale", true, { expiresAt: Date.now() + 3_600_000 });
     await shop.collection(defineQueue<string>("mail")).add("hello", { id: "m-1" });
+    const large = network.collections.join("large", { expect: 1 });
+    await large.collection(defineMap<number, number>("prices")).setMany(MANY.map((key) => [key, key]));
+    await Promise.all(MANY.map((name) => large.collection(defineMap(`map-${name}`)).set("key", 1)));
     for (const args of [
+      ["large", at("large.backup")],
       ["shop", file],
       ["--all", at("all")],
       ["--all", at("kept"), "--keep", "2"],
@@ -59,6 +66,16 @@ describe("`mosaik get --backup`", () => {
     match((await get(file, "shop/flags", "7")).stderr, /several types/);
     const { stdout } = await get(file, "shop/flags", "7", "--key-type", "number", "--json");
     match(stdout, /^\{"version":1,"kind":"map","key":7,"value":"number","position":\d+\}\n$/);
+  });
+
+  it("prints every entry and every collection, however many", async () => {
+    for (const [name, count] of [
+      ["large/prices", MANY.length],
+      ["large", MANY.length + 1],
+    ] as const) {
+      const { exitCode, stdout, stderr } = await get(at("large.backup"), name);
+      deepEqual([exitCode, stdout.trimEnd().split("\n").length, stderr], [0, count, ""]);
+    }
   });
 
   it("prints a key that has expired since, with a note", async ({ mock }) => {
