@@ -32,6 +32,12 @@ test("the history of a group has its last points, the oldest first, and a rate",
   equal(history.perSecond(id, member), undefined);
   note();
   equal(history.of(id).length, 1);
+  // The member loads its state again.
+  Object.assign(member, { state: "offline", position: 0 });
+  note();
+  Object.assign(member, { state: "online", position: 1e15 + 50 });
+  nowMs += 5_000;
+  deepEqual([history.of(id).length, history.perSecond(id, member)], [1, 10]);
   history.record([]);
   deepEqual(history.of(id), []);
 });

@@ -36,14 +36,14 @@ export class HistoryRecorder {
     const ids = new Set(members.map(({ id }) => id));
     for (const id of [...this.#groups.keys()]) if (!ids.has(id)) this.#groups.delete(id);
     for (const { id, member } of members) {
-      // While a member reads its store, the position goes from 0 to where it was. That is no rate of commands.
-      if (member.state === "joining") continue;
-      const { sumSeconds, buckets } = member.stats.calls;
       const known = this.#groups.get(id);
-      // Positions jump with a new incarnation, which is no rate either.
-      const points =
-        known !== undefined && known.incarnation === member.incarnation ? known : new Points(member.incarnation);
+      const last = known?.incarnation === member.incarnation ? known?.last(1)[0] : undefined;
+      // A member that reads its store or fetches a snapshot jumps to the group's position, which is no rate of commands.
+      // So the points of an incarnation start once the member has caught up, and skip the time when it starts over.
+      if (last === undefined ? member.state !== "online" : member.position < last.position) continue;
+      const points = (last && known) ?? new Points(member.incarnation);
       this.#groups.set(id, points);
+      const { sumSeconds, buckets } = member.stats.calls;
       const calls = buckets.at(-1)?.[1] ?? 0;
       points.add({ atMs, position: member.position, calls, callsMs: Math.round(sumSeconds * 1_000) });
     }

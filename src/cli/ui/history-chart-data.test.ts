@@ -37,6 +37,13 @@ describe("the history on the page", () => {
     deepEqual(history?.groups, [{ name: "orders", writes: [10, 20, 0], callMs: [5, null, null] }]);
   });
 
+  it("does not take the new position of a recovered group for writes", () => {
+    const recovered = points([[50], [50], [1.8e15], [50], [50]]);
+    deepEqual(historyOf(recovered)?.groups[0]?.writes, [10, 10, null, 10, 10]);
+    const between = recovered.map((point) => ({ ...point, atMs: point.atMs - 2_000 }));
+    deepEqual(new Set(historyOf(between)?.groups[0]?.writes), new Set([10, null]));
+  });
+
   it("is joined from points that nodes noted at different times", () => {
     const later = points([[50], [50], [50], [50]]).map((point) => ({ ...point, atMs: point.atMs + 2_000 }));
     deepEqual(historyOf(later)?.groups[0]?.writes, [10, 10, 10]);

@@ -64,7 +64,7 @@ function stepsOf(nodes: readonly (readonly Point[])[], edges: readonly number[])
     const steps = known.flatMap((points) => {
       const [from, to] = [points[at], points[at + 1]];
       // A restarted node counts its calls from 0.
-      return from === undefined || to === undefined || to.calls < from.calls ? [] : [{ from, to }];
+      return from === undefined || to === undefined || to.calls < from.calls || isJump(from, to) ? [] : [{ from, to }];
     });
     // A member that is catching up applies old commands, so use the highest position.
     const position = (end: "from" | "to"): number => Math.max(...steps.map((step) => step[end].position));
@@ -89,12 +89,17 @@ function pointsAt(points: readonly Point[], times: readonly number[]): readonly 
     const [before, after] = [points[next - 1], points[next]];
     if (after?.atMs === atMs) return after;
     if (before === undefined || after === undefined || after.atMs - before.atMs > GAP_MS) return undefined;
-    if (after.calls < before.calls || after.position < before.position) return undefined;
+    if (after.calls < before.calls || after.position < before.position || isJump(before, after)) return undefined;
     const part = (atMs - before.atMs) / (after.atMs - before.atMs);
     const between = (field: "position" | "calls" | "callsMs"): number =>
       before[field] + part * (after[field] - before[field]);
     return { atMs, position: between("position"), calls: between("calls"), callsMs: between("callsMs") };
   });
+}
+
+/** A restore or a recovery raises the position by more than any group applies, which is one command per microsecond. */
+function isJump(from: Point, to: Point): boolean {
+  return to.position - from.position > (to.atMs - from.atMs) * 1_000;
 }
 
 /** Three digits are more than a chart shows, and keep the status small. */
