@@ -111,7 +111,7 @@ local("a failure keeps the `code` and `status` of its error", async (shop) => {
 });
 
 scenario(
-  "the log calls a `Rejection` a rejected job",
+  "the log calls a `Rejection` a rejected job, without a stack trace",
   async (nodes) => {
     const shop = await voter(nodes, "ada");
     const jobs = shop.collection(Jobs);
@@ -119,8 +119,8 @@ scenario(
     await jobs.add("mail");
     await shop.when.matches(() => jobs.counts.failed === 1);
     const logged = inspect(nodes.log.find(({ message }) => message === "a job has failed")?.fields);
-    match(logged, /Rejection: the handler rejected the job: bounced\n.*hooks\.test/);
-    doesNotMatch(logged, /the command was rejected/);
+    match(logged, /Rejection: the handler rejected the job: bounced/);
+    doesNotMatch(logged, /the command was rejected|hooks\.test/);
   },
   [1],
 );
