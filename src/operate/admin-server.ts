@@ -21,6 +21,18 @@ const ALIVE_PER_IDLE = 6;
 const LINE_END = 0x0a;
 /** Tasks that may have taken effect, unless their error states otherwise. */
 const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "leave", "recover", "remove", "write-sql"]);
+/** The steps around a backup. */
+const BOOKKEEPING: ReadonlySet<OperatorRequest["task"]> = new Set([
+  "list-groups",
+  "read-revision",
+  "control-outbox",
+  "complete-backup",
+]);
+
+/** Continuous backups send these requests every few seconds, so they would fill the log. */
+function isRoutine({ task, intervalMs }: OperatorRequest): boolean {
+  return BOOKKEEPING.has(task) || (task === "backup" && intervalMs !== undefined);
+}
 
 export interface AdminServerOptions {
   /** The data directory. This process has locked it. */
@@ -183,7 +195,7 @@ export class AdminServer {
       mayChange = CHANGING.has(request.task);
       // Statements may contain personal data.
       const { body: _body, ...logged } = request;
-      logger.info(logged, `an operator on this host requested: ${request.task}`);
+      logger[isRoutine(request) ? "debug" : "info"](logged, `an operator on this host requested: ${request.task}`);
       end = encodeDone(await this.#performAndSendAnswer(socket, request, signal));
     } catch (cause) {
       if (signal.aborted) return;

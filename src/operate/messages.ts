@@ -45,7 +45,7 @@ export interface OperatorRequest {
   readonly body?: string;
   /** For `control-outbox`, which validates it. Since 0.7.0. */
   readonly outbox?: unknown;
-  /** For `read-revision`: the interval of the backups. Since 0.8.0. */
+  /** The interval of continuous backups. For `read-revision` since 0.8.0, and for `backup` since 0.12.0. */
   readonly intervalMs?: number;
   /** For `backup`: see `checkBackupClient`. Since 0.9.0. */
   readonly knowsEmits?: boolean;

@@ -45,6 +45,8 @@ export class BackupSession {
   readonly #fetched = new WeakSet<object>();
   #transfer: BackupTransfer | undefined;
   #isNodeDescribed = false;
+  /** Only continuous backups read revisions. They would fill the log. */
+  #isContinuous = false;
 
   constructor(node: BackedUpNode) {
     this.#node = node;
@@ -99,6 +101,7 @@ export class BackupSession {
     const { backups, logger, scope } = this.#node;
     if (outbox !== undefined) return backups.controlOutbox(joined, outbox, signal);
     if (intervalMs !== undefined) {
+      this.#isContinuous = true;
       const revision = await backups.readRevision(joined, intervalMs, signal);
       if (revision !== undefined) this.#fetched.add(joined.member);
       return { revision };
@@ -107,7 +110,8 @@ export class BackupSession {
     this.end();
     if (step === "start") {
       backups.checkClient(joined, knowsEmits);
-      logger.info({ group: joined.name, peer: link.remoteId }, "a client requested a backup over the network");
+      const level = this.#isContinuous ? "debug" : "info";
+      logger[level]({ group: joined.name, peer: link.remoteId }, "a client requested a backup over the network");
       this.#transfer = new BackupTransfer(joined, scope);
     } else if (step === "complete") {
       if (!this.#fetched.has(joined.member)) throw new ReadRefusal(REFUSAL.notHere, "no whole backup was fetched");

@@ -18,7 +18,7 @@ export function startMain(
 ): Started {
   const printed = { stdout: "", stderr: "" };
   const writer = (name: keyof typeof printed) => ({ write: (text: string) => (printed[name] += text) });
-  const signals = { asked: signal } as EndSignals;
+  const signals = { asked: signal, delayTermination: (_graceMs) => signal } as EndSignals;
   return { printed, ended: main(args, { variables, stdout: writer("stdout"), stderr: writer("stderr"), signals }) };
 }
 
