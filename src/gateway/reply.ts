@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import type { RemoteAnswer } from "../collections/remote/index.ts";
-import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
+import { isError, isRejection, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
 import { tagged } from "../typed-json/index.ts";
 import { gatewayFull, type OpenRequest } from "./open-request.ts";
 import type { RemoteRequest } from "./request.ts";
@@ -146,15 +146,29 @@ function answerText(answer: RemoteAnswer): string {
 function describe(thrown: unknown): object {
   const error = forClient(thrown);
   const { code, outcome, message } = error;
-  try {
-    return { code, outcome, message: shortened(message), details: tagged(detailsOf(error)) };
-  } catch {
-    return { code, outcome, message: shortened(message), details: {} };
+  return { code, outcome, message: shortened(message), details: taggedDetailsOf(error) };
+}
+
+/** A rejection whose `data` is not plain data keeps its reason. */
+function taggedDetailsOf(error: MosaikError): unknown {
+  for (const dropped of [{}, { data: undefined }]) {
+    try {
+      return tagged({ ...detailsOf(error), ...dropped });
+    } catch {
+      // The application's values need not be plain data.
+    }
   }
+  return {};
 }
 
 /** A client needs to know only two codes to decide whether another gateway may do better. */
 export function forClient(error: unknown): MosaikError {
+  // From a query. Clients rely on this code, which a query's other errors have too.
+  if (isRejection(error)) {
+    const { reason, data } = error;
+    const init = { details: { option: "input", reason }, hidden: { data } };
+    return mosaikError("bad-option", `the call was rejected: ${reason}`, init);
+  }
   // The views, schemas and codecs throw plain errors for values of the wrong type.
   if (!MosaikError.is(error))
     return wrongCall(
@@ -169,7 +183,10 @@ export function forClient(error: unknown): MosaikError {
 }
 
 function detailsOf(error: MosaikError): object {
-  if (MosaikError.is(error, "bad-option")) return { option: shortened(error.details.option) };
+  if (MosaikError.is(error, "bad-option")) {
+    const { option, reason, data } = error.details;
+    return { option: shortened(option), ...(reason !== undefined && { reason, data }) };
+  }
   if (MosaikError.is(error, "command-rejected")) return { reason: error.details.reason, data: error.details.data };
   // A path or a receipt means something only on this host.
   if (MosaikError.is(error, "storage-full", "outcome-unknown")) return {};

@@ -28,7 +28,13 @@ const Till = defineMachine("till", {
   },
   queries: {
     hidden: () => {
-      throw new Rejection("secret");
+      throw new Rejection("secret", { until: 2030 });
+    },
+    opaque: () => {
+      throw new Rejection("opaque", () => {});
+    },
+    broken: () => {
+      throw new Error("a bug");
     },
     cents: (till) => till.cents,
     echo: (_, value: string | object) => value,
@@ -92,9 +98,17 @@ describe("`mosaik query` and `mosaik execute`", () => {
   it("exit with 1 if a command or query throws", async () => {
     const crashed = await run("execute", "crash");
     match(crashed.stderr, /`crash` threw an error and had no effect/);
-    const hidden = await run("query", "hidden");
-    match(hidden.stderr, /rejected: secret/);
-    deepEqual([crashed.exitCode, hidden.exitCode], [1, 1]);
+    const broken = await run("query", "broken");
+    match(broken.stderr, /a bug/);
+    deepEqual([crashed.exitCode, broken.exitCode], [1, 1]);
+  });
+
+  it("print the reason and data of a query's rejection, whose code stays `bad-option`", async () => {
+    const { exitCode, stderr } = await run("query", "hidden");
+    deepEqual([exitCode, stderr], [1, 'mosaik: `till` rejected it: secret {"until":2030}\n']);
+    const { error } = JSON.parse((await run("query", "hidden", "--json")).stdout);
+    deepEqual([error.code, error.reason, error.data], ["bad-option", "secret", { until: 2030 }]);
+    equal((await run("query", "opaque")).stderr, "mosaik: `till` rejected it: opaque\n");
   });
 
   it("exit with 2 for invalid input, and change nothing", async () => {
