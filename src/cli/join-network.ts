@@ -150,7 +150,7 @@ function dialAnnounced(
 export async function findPeer(
   network: Network,
   { addresses, search }: Sources,
-  { timeoutMs }: Pick<Settings, "timeoutMs">,
+  { timeoutMs, secret }: Pick<Settings, "timeoutMs" | "secret">,
   asked: AbortSignal,
   hasTickets: boolean,
 ): Promise<void> {
@@ -158,7 +158,7 @@ export async function findPeer(
   const limit = { timeoutMs: search?.timeoutMs ?? timeoutMs, signal: asked };
   const waiting = new AbortController();
   const env = realEnv();
-  const { repeatWhileBusy } = await import("../inspection/index.ts");
+  const { NO_SECRET, repeatWhileBusy } = await import("../inspection/index.ts");
   const isFound = await tryWithin(env, limit, (signal) => {
     // The node's own retries back off, so they could miss a busy peer that answers in time.
     const dial = (address: string): Promise<unknown> =>
@@ -181,8 +181,10 @@ export async function findPeer(
       throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
     if (search !== undefined && problem?.code !== "refused")
       throw new CliFailure(EXIT.unreachable, "no-answer", nothingFoundText({ addresses, search }));
+    if (diagnosis?.code === "different-secret" && secret === undefined)
+      throw new CliFailure(EXIT.unreachable, "refused", `${diagnosis.summary} ${NO_SECRET}`);
     const reason =
-      diagnosis === undefined
+      diagnosis === undefined || diagnosis.code === "different-secret"
         ? (problem?.message ?? `no node answered at ${addresses.join(", ")}: ${ADVICE["no-node"]}`)
         : `${diagnosis.summary}: ${ADVICE[diagnosis.code]}`;
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);

@@ -8,6 +8,7 @@ import { ownArguments, parseCall, refuseSecrets } from "./parse-arguments.ts";
 import { endSearch } from "./search-nodes.ts";
 import { Settings } from "./settings.ts";
 import type { EndSignals } from "./signals.ts";
+import { withTimeoutAdvice } from "./timeout-advice.ts";
 
 /** The environment variables, output and signals of the process that runs a command. */
 export interface ProcessContext {
@@ -67,9 +68,13 @@ async function run(
   let exitCode: number | undefined;
   // A search can take half a minute, and Ctrl-C should not wait for it.
   signals.asked.addEventListener("abort", () => void endSearch(settings));
+  const startMs = performance.now();
   try {
     exitCode = await command.run({ ...call, settings, output, signals });
     return exitCode;
+  } catch (error) {
+    const hasTimeout = command.usesNetwork || "timeout" in command.options;
+    throw hasTimeout ? withTimeoutAdvice(failureOf(error), (performance.now() - startMs) / settings.timeoutMs) : error;
   } finally {
     await endSearch(settings);
     if (exitCode !== EXIT.done) for (const warning of settings.warnings) output.note(`mosaik: ${warning}`);

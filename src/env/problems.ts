@@ -27,7 +27,7 @@ export type KeyedProblem = Problem & {
  * `Problem`, and never sent.
  */
 export interface Diagnosis {
-  readonly code: "not-admitted" | "no-node" | "different-network";
+  readonly code: "not-admitted" | "no-node" | "different-network" | "different-secret";
   /** The message without the advice that applies only to applications. */
   readonly summary: string;
 }

@@ -49,7 +49,7 @@ export interface InspectionClientOptions {
 export type InspectionFailure =
   /** No node answered in time. */
   | "silent"
-  /** The node has a different secret. */
+  /** The node has a different secret, or the inspector has none. */
   | "secret"
   /** The `require` of the node does not admit the inspector. */
   | "not-admitted"
@@ -76,6 +76,7 @@ export class VisitError extends Error {
 }
 
 export const NOT_RELAYED = "does not answer, directly or through its relay";
+export const NO_SECRET = "requires a secret, but this command has none: set MOSAIK_SECRET_FILE or MOSAIK_SECRET";
 
 interface Waiting {
   readonly id: number;
@@ -94,6 +95,7 @@ interface Waiting {
 export class InspectionClient {
   readonly #endpoint: CountingEndpoint;
   readonly #selfId: PeerId;
+  readonly #hasSecret: boolean;
   readonly #renewal: TicketRenewal;
   /** For each dial through relays that is in flight, the links to those relays. */
   readonly #relays = new Map<PeerId, readonly InspectionLink[]>();
@@ -104,6 +106,7 @@ export class InspectionClient {
   constructor({ env, identity, transport, network, secrets, logger = silentLogger }: InspectionClientOptions) {
     const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection failed because of a bug");
     this.#selfId = identity.peerId;
+    this.#hasSecret = secrets.length > 0;
     this.#renewal = new TicketRenewal({
       ...{ env, logger, selfId: identity.peerId, problems: new Problems(env.clock, logger), onFailure: onBug },
       show: (tickets) => this.#setCredentials({ tickets, tags: this.#tags }),
@@ -167,7 +170,7 @@ export class InspectionClient {
       return new InspectionLink(link, this.#selfId, () => this.#shown);
     } catch (cause) {
       signal.throwIfAborted();
-      throw visitError(cause);
+      throw visitError(cause, this.#hasSecret);
     }
   }
 
@@ -189,7 +192,7 @@ export class InspectionClient {
       return new InspectionLink(link, this.#selfId, () => this.#shown, address);
     } catch (cause) {
       signal.throwIfAborted();
-      const error = visitError(cause);
+      const error = visitError(cause, this.#hasSecret);
       throw error.failure === "silent" ? new VisitError("silent", NOT_RELAYED, cause) : error;
     } finally {
       this.#relays.delete(id);
@@ -387,10 +390,11 @@ function refusedBy({ code, reason }: LinkClose): VisitError {
   return new VisitError("refused", `closed the connection: ${code} ${reason}`);
 }
 
-function visitError(cause: unknown): VisitError {
+function visitError(cause: unknown, hasSecret: boolean): VisitError {
   if (cause instanceof LinkRefused) {
     const { code, reason } = cause.close;
-    if (code === CLOSE.invalidProof) return new VisitError("secret", "has a different secret", cause);
+    if (code === CLOSE.invalidProof)
+      return new VisitError("secret", hasSecret ? "has a different secret" : NO_SECRET, cause);
     if (code === CLOSE.differentNetwork) return new VisitError("network", "is in a different network", cause);
     return new VisitError("refused", `rejects inspection clients: ${code} ${reason}`, cause);
   }

@@ -41,7 +41,11 @@ export class ConfigMismatchReporter {
       const summary = `the node at ${address} is in a different network`;
       this.report(ends, close, `${summary}: ${fix}`, { code: "different-network", summary });
     } else if (close.code === CLOSE.invalidProof) {
-      this.report(ends, close, `the node at ${address} ${refused} because ${differenceOf(close)}`);
+      const summary = `the node at ${address}`;
+      this.report(ends, close, `${summary} ${refused} because ${differenceOf(close)}`, {
+        code: "different-secret",
+        summary,
+      });
     } else this.#reportVersionMismatch(ends, close, refused);
   }
 

@@ -14,7 +14,13 @@ const OPTIONS = { secret: "a secret for the tests of searches", listen: "127.0.0
 
 function join(network: Network, fake: FakeSearch, timeoutMs: number): Promise<void> {
   const search = new NodeSearch({ env: realEnv(), bootstrap: "mdns", open: fake.open, timeoutMs: 30_000 });
-  return findPeer(network, { addresses: [], search }, { timeoutMs }, new AbortController().signal, false);
+  return findPeer(
+    network,
+    { addresses: [], search },
+    { timeoutMs, secret: undefined },
+    new AbortController().signal,
+    false,
+  );
 }
 
 it("a command joins the node that a search finds, but only under the announced id", async () => {
