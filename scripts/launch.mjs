@@ -21,6 +21,7 @@ const COMMANDS = {
   "test:tools": (args) => runTypeScript("test/system/tools/main.ts", args),
   "test:upgrade": (args) => runTypeScript("test/compat/upgrade/main.ts", args),
   torture: (args) => runTypeScript("test/system/torture/main.ts", args),
+  troubles: (args) => runCompiled("test/sim/troubles/main.ts", args, BUSY_V8_OPTIONS),
 };
 
 const [name, ...given] = process.argv.slice(2);

@@ -1,0 +1,60 @@
+// Troubles in which one part of the application is broken.
+import { KiB, OUTBOX_BYTES, UNSERVED_QUEUE_BYTES } from "./application.ts";
+import { type Act, burst, call, idsOf, repeat, type Scene } from "./scene.ts";
+
+function drawCount({ draws }: Scene): number {
+  return draws.number("count", [1, 5], [20, 60], [260, 300]);
+}
+
+export const commandThrows: Act = (scene) => {
+  const everyMs = scene.draws.number("everyMs", [100, 300], [500, 1_500]);
+  return repeat(scene, "broken", everyMs, ({ work }) => work.execute({ broken: "" }));
+};
+
+export const timersThrow: Act = (scene) => {
+  const ids = idsOf(drawCount(scene));
+  return call(scene, "broken", ({ work }) => work.execute({ setTimers: { command: "broken", ids, inMs: 100 } }));
+};
+
+export const outcomesThrow: Act = async (scene) =>
+  burst(scene, "broken", drawCount(scene), ({ work }) => work.execute({ toSide: "outcome throws" }));
+
+export const handlerThrows: Act = async (scene) =>
+  burst(scene, "broken", drawCount(scene), ({ work }) => work.execute({ toSide: "handler throws" }));
+
+/** A member rebuilds its state after a command has thrown. That takes no virtual time, so this blocks the member instead. */
+export const slowRebuild: Act = async ({ sim, all, deployment, draws, end }) => {
+  const rebuildMs = draws.number("rebuildMs", [20, 80], [100, 300]);
+  deployment.onThrow = (name) => {
+    const member = all.find((one) => one.name === name);
+    member?.pause();
+    void sim.sleep(rebuildMs).then(() => member?.resume());
+  };
+  await end;
+  deployment.onThrow = () => {};
+};
+
+/** The workers of one queue are down, so its jobs fill the queue and then a share of the outbox. Timers slow down from 50% on. */
+export function fullQueue(filledBy: "commands" | "timers"): Act {
+  return async (scene) => {
+    const percent = scene.draws.number("outboxPercent", [10, 40], [55, 80], [110, 150]);
+    const ids = idsOf(Math.round((UNSERVED_QUEUE_BYTES + (OUTBOX_BYTES * percent) / 100) / KiB));
+    if (filledBy === "timers")
+      await call(scene, "fill", ({ work }) => work.execute({ setTimers: { command: "toUnserved", ids, inMs: 100 } }));
+    else burst(scene, "fill", ids.length, ({ work }, id) => work.execute({ toUnserved: id }));
+    await scene.end;
+    await scene.member.run(({ app }) => void app.data.collection(app.Unserved).work(() => {}, { concurrency: 50 }));
+  };
+}
+
+/** A transaction holds the database's writer lock, and does not continue. If it fails, its caller tries again. */
+export const stuckTransaction: Act = async (scene) => {
+  for (let attempt = 0; !scene.isOver(); await scene.sim.sleep(100)) {
+    await call(scene, `transaction/${attempt++}`, ({ db }) =>
+      db.transaction(async (transaction) => {
+        await transaction.query("INSERT OR REPLACE INTO items VALUES ('stuck', '')");
+        await scene.end;
+      }),
+    );
+  }
+};
