@@ -42,7 +42,7 @@ function statedOldBytes(): number {
 /** V8 rounds a semi-space up to a power of two, and reserves three of them. */
 function statedYoungBytes(): number {
   const semiSpaceMib = flagValue("max-semi-space-size");
-  return semiSpaceMib > 0 ? 3 * 2 ** Math.ceil(Math.log2(semiSpaceMib)) * MIB : 0;
+  return semiSpaceMib > 0 ? 3 * 2 ** (32 - Math.clz32(semiSpaceMib - 1)) * MIB : 0;
 }
 
 /** The last value of one of Node's flags, or 0. */

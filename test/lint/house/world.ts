@@ -45,8 +45,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/env\/real\/real-env\.ts$/,
     names: names("Date node:crypto node:os node:perf_hooks node:process node:timers"),
   },
-  { path: /^src\/env\/real\/memory-pressure\.ts$/, names: names("node:os node:v8 process") },
-  { path: /^src\/env\/real\/heap-usage\.ts$/, names: names("node:perf_hooks node:v8 node:worker_threads process") },
+  { path: /^src\/env\/real\/memory-pressure\.ts$/, names: names("node:v8 process") },
+  { path: /^src\/env\/real\/memory-limits\.ts$/, names: names("node:os node:v8 node:worker_threads process") },
+  { path: /^src\/env\/real\/heap-usage\.ts$/, names: names("node:perf_hooks node:v8") },
   { path: /^src\/env\/real\/running-env\.ts$/, names: names("node:timers") },
   { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
   // While a command runs, this file replaces them by the group's time and random numbers.
@@ -123,6 +124,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/(http\/handler|gateway\/(node-http|server-shutdown))\.ts$/, names: names("node:http") },
   // Closes the application's real server, whose connections only the process can list.
   { path: /^src\/http\/(close-server|connections)\.ts$/, names: names("node:http node:http2 node:net process") },
+  { path: /^src\/http\/tls-sockets\.ts$/, names: names("node:net node:vm") },
   // Packages that use a store say by dates when something ends.
   { path: /^src\/adapters\//, names: names("Date") },
   // Tickets say by dates when they end. Their time comes from `runningEnv`.
