@@ -37,7 +37,8 @@ const MINUTES: readonly Range[] = [[90_000, 150_000]];
 /** Faults of one member, each of which becomes a trouble of the leader, a follower and the last member. */
 const MEMBER_FAULTS: Readonly<Record<string, readonly [Act, Hit, readonly Range[]]>> = {
   crash: [faults.crash, "down", OUTAGE],
-  freeze: [faults.freeze, "down", OUTAGE],
+  // `busyLoop` has the shorter freezes.
+  freeze: [faults.freeze, "down", OUTAGE.slice(1)],
   restart: [faults.restart, "down", BRIEF],
   partition: [faults.partition, "down", OUTAGE],
   sendsNothing: [faults.sendsNothing, "down", OUTAGE],

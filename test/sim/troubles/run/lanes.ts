@@ -49,11 +49,11 @@ export class Lanes {
     this.#isStopped = true;
   }
 
-  /** Calls every light lane now, so that the longest wait is the length of a pause, wherever the lane's own rhythm is. */
-  sample(): void {
+  /** Calls the light lanes now, in addition to their own rhythm, so that their longest wait is the whole length of a pause. */
+  sample(only?: Lane): void {
     this.#spawn(async () => {
       await this.#sleep(1);
-      for (const lane of this.#light) void this.#call(lane);
+      for (const lane of this.#light) if (only === undefined || lane.lane === only) void this.#call(lane);
     });
   }
 

@@ -103,6 +103,8 @@ async function play(sim: Director, deployment: Deployment, all: Member[], cell: 
   for (const { at, hit } of cell.troubles) if (hit !== undefined) probe.hits.set(places[at].name, hit);
 
   probe.startRecording(BEFORE_MS);
+  // Its timers come due early in the trouble.
+  await follower.run((lanes) => lanes.sample("command"));
   const load = draws.oneOf("load", "backToBackOnLeader", "backToBackOnLast", "busy");
   if (load === "busy") {
     const perSecond = draws.number("commandsPerSecond", [200, 600]) / all.length;
