@@ -1,5 +1,5 @@
 import type { ProblemCode } from "../../env/index.ts";
-import type { FailureCode } from "../calls/call-outcomes.ts";
+import type { FailureCode } from "../driver/call-outcomes.ts";
 import type { HealthOptions } from "./health.ts";
 
 /** A failover makes many calls fail together, so the problem needs failures at this many separate moments. */

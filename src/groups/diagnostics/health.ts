@@ -38,7 +38,6 @@ export interface HealthOptions
     Pick<MemberContext, "compatibility" | "connections" | "roles" | "diskSpace" | "stats"> {
   readonly group: string;
   readonly member: DiagnosedMember;
-  readonly eventLoop: Pick<EventLoopWatch, "blocks">;
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
@@ -69,7 +68,7 @@ export class Health {
   /** The group's state machine version when this member was last online. */
   #version: number | undefined;
 
-  constructor(options: HealthOptions) {
+  constructor(options: HealthOptions, eventLoop: Pick<EventLoopWatch, "blocks">) {
     this.#options = options;
     const describe = (peer: PeerId): string => this.#peerDisplayName(peer);
     this.#roleProblems = new RoleProblems({ ...options, describe });
@@ -77,7 +76,7 @@ export class Health {
     this.lastVoters = new LastVoters(options);
     this.lagging = new LaggingVoters(options);
     this.splitBrain = new SplitBrain(options, describe);
-    this.leaderChanges = new LeaderChanges(options, options.eventLoop);
+    this.leaderChanges = new LeaderChanges(options, eventLoop);
     this.droppingLinks = new DroppingLinks(options, describe);
     this.#failingCalls = new FailingCalls(options, () => this.isCatchingUp);
     this.#pair = new TwoVoterWarning(options);

@@ -1,6 +1,6 @@
 import { MosaikError } from "../../env/index.ts";
 import { DurationHistogram } from "../../metrics/index.ts";
-import { CallOutcomes } from "../calls/call-outcomes.ts";
+import { CallOutcomes } from "./call-outcomes.ts";
 import type { StartCall } from "./group-monitor.ts";
 
 /** A member's measurements, for the metrics of its group. */

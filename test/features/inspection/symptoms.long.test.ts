@@ -1,6 +1,8 @@
 // The status reports that work fails, whatever the cause, and stays quiet in the ordinary life of a service.
+
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
+import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { statusCommand } from "./status-kit.ts";
 import {
   blockLeaders,
@@ -38,8 +40,9 @@ scenario("calls that keep failing open one advisory problem, which ends a minute
   match(text, /^orders +61 +\d+ ms on \w+ +60 +query-failed: 30 on bob, 30 on cyd$/m);
   doesNotMatch(JSON.stringify(json), /4242/);
   ok(bob.network.status().ready);
-  await nodes.sleep(61_000);
-  deepEqual(codesOf(bob), []);
+  await expectProblem(nodes, "bob", "calls-failing", /a query throws, so fix it or roll back/);
+  await expectResolved(nodes, "bob", "calls-failing", 61_000);
+  await nodes.sleep(5_000);
   doesNotMatch((await statusCommand(nodes)()).text, /CALLS TO/);
 });
 
@@ -84,7 +87,9 @@ scenario("a leader that keeps changing is reported, with the reasons that the fo
   match(text, /^orders +ada lost the leadership once, because it lost contact with the majority$/m);
   match(text, /^orders +\w+ lost the leadership .*, because its event loop was blocked for up to [34]\.\d s$/m);
   equal(seriesOf(ada.network, "group_recent_leadership_losses", "orders")["cut-off"], 1);
-  await nodes.sleep(300_000);
+  await expectProblem(nodes, "ada", "leader-changing", /`orders` keeps changing, .* blocked event loop/);
+  await expectResolved(nodes, "ada", "leader-changing", 300_000);
+  await nodes.sleep(5_000);
   deepEqual([ada, bob, cyd].flatMap(codesOf), []);
 });
 
@@ -113,7 +118,9 @@ scenario("a link that keeps dropping is blamed on the network, and no message ad
   const lost = ada.network.status().problems.find(({ code }) => code === "voter-lost");
   match(lost?.message ?? "", /It has reconnected 4 times in 5 minutes, so check the network to it and its MTU$/);
   nodes.heal();
-  await nodes.sleep(330_000);
+  await expectProblem(nodes, "cyd", "link-dropping", /^`ada` .* A restart will not help/);
+  await expectResolved(nodes, "cyd", "link-dropping", 300_000);
+  await nodes.sleep(5_000);
   deepEqual([ada, cyd].flatMap(codesOf), []);
 });
 

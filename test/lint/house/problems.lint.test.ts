@@ -28,7 +28,7 @@ test("every code of a problem has a test that reads its sentence, and one that s
   for (const { tree } of [
     ...readSources("test/features/groups", "test/support/groups"),
     ...readSources("test/features/collections", "test/features/streams"),
-    ...readSources("test/features/access"),
+    ...readSources("test/features/access", "test/features/inspection"),
     ...readSources("test/features/queues", "test/features/gateway"),
     ...readSources("test/features/services", "test/features/sqlite"),
   ]) {
