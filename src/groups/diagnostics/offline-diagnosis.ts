@@ -105,6 +105,7 @@ export class OfflineDiagnosis {
       rival: this.#servingRival,
       isRestoreBlocked: isCounted && this.#isRestoreBlocked,
       mayBeDiscarded: this.#mayBeDiscarded,
+      areLinksDropping: this.#voters.areLinksDropping,
       members,
       known,
       isUnfit,

@@ -38,6 +38,8 @@ export interface OfflineView {
   readonly isRestoreBlocked?: boolean;
   /** The voters that a quorum needs are running without their stores, which were not found damaged. Default: false. */
   readonly mayBeDiscarded?: boolean;
+  /** Each missing voter has reconnected several times lately, so it is running. Default: false. */
+  readonly areLinksDropping?: boolean;
   /** The number of connected members that can vote. */
   readonly members: number;
   /** This member may not vote, so it does not count toward `expect`. Default: false. */
@@ -158,6 +160,7 @@ function adviceWithoutQuorum(view: OfflineView): string {
     if (isRestoreBlocked === true) return FIX_BLOCKED_RESTORE;
     if (voters?.missing.some(({ newNodeHas }) => newNodeHas !== undefined))
       return `${WRONG_DATA_DIR}. If that does not help, ${FIX_ON_DISK}`;
+    if (view.areLinksDropping === true) return "their links keep dropping, so check the network to them and its MTU";
     if (isInMemory === true) return FIX_IN_MEMORY;
     return mayBeDiscarded === true ? FIX_WITHOUT_STORES : FIX_ON_DISK;
   }

@@ -186,6 +186,12 @@ export class VoterHealth {
     );
   }
 
+  /** Voters are missing, but each has reconnected more than once lately. */
+  get areLinksDropping(): boolean {
+    const { missing } = this;
+    return missing.length > 0 && missing.every((peer) => this.#options.droppingLinks.countOf(peer) > 1);
+  }
+
   get unreachable(): readonly MemberId[] {
     return this.all.filter((voter) => !this.isReachable(voter));
   }

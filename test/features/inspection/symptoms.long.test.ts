@@ -1,8 +1,11 @@
 // The status reports that work fails, whatever the cause, and stays quiet in the ordinary life of a service.
 
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { test } from "node:test";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
+import { simulate } from "../../support/simulate.ts";
+import { answerAtDial, keepsConnections, startCluster } from "../groups/peers/stalled-links-kit.ts";
 import { statusCommand } from "./status-kit.ts";
 import {
   blockLeaders,
@@ -124,14 +127,33 @@ scenario("a link that keeps dropping is blamed on the network, and no message ad
   deepEqual([ada, cyd].flatMap(codesOf), []);
 });
 
-scenario("a link that keeps timing out counts too", async (nodes) => {
+scenario("a link that keeps stalling counts once each time, and its node is not advised to recover", async (nodes) => {
   const { ada } = await startShop(nodes);
   for (let left = 4; left > 0; left--) {
-    nodes.wire.halfOpen("10.0.0.1:7000", "10.0.0.3:7000");
+    for (const other of ["10.0.0.1:7000", "10.0.0.2:7000"]) nodes.wire.halfOpen(other, "10.0.0.3:7000");
     await nodes.sleep(20_000);
   }
-  ok(codesOf(ada).includes("link-dropping"));
+  deepEqual(seriesOf(ada.network, "group_recent_reconnections", "orders"), { "": 4 });
+  nodes.cut(["cyd"], ["ada", "bob"]);
+  await nodes.sleep(15_000);
+  await expectProblem(
+    nodes,
+    "cyd",
+    "no-quorum",
+    /their links keep dropping, so check the network to them and its MTU$/,
+  );
 });
+
+test("a trial connection that is dropped is not a reconnection", () =>
+  simulate(
+    async (sim) => {
+      const cluster = await startCluster(sim);
+      ok((await keepsConnections(cluster, () => answerAtDial(cluster, 2))) > 0);
+      for (const { node } of cluster.members)
+        deepEqual(seriesOf(node.network, "group_recent_reconnections", "shop-0"), {});
+    },
+    { seeds: 1 },
+  ));
 
 scenario("a member in a crash loop is not a link that keeps dropping", async (nodes) => {
   const { start } = await startShop(nodes);
