@@ -15,6 +15,7 @@ function metricsWith(streams: object): NetworkMetrics {
   return new NetworkMetrics({
     ...node,
     disk: undefined,
+    heapUsage: () => undefined,
     problems: () => [],
     ticketEndMs: () => Number.POSITIVE_INFINITY,
   } as never);
