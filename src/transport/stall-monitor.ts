@@ -137,7 +137,7 @@ export class StallMonitor {
   }
 
   #isTrialDue(watched: Watched): boolean {
-    const isBehindBulk = !watched.link.isPaced && watched.bulkBytes > BULK_BYTES.perCheck;
+    const isBehindBulk = watched.link.windowBytes === undefined && watched.bulkBytes > BULK_BYTES.perCheck;
     const usualChecks = isBehindBulk ? CHECKS.trialBehindBulk : CHECKS.trial;
     const patientChecks = this.#patience.get(watched.link.remoteId)?.checks ?? 0;
     return this.#detector.quietChecksOf(watched) >= Math.max(usualChecks, patientChecks, watched.nextTrialChecks);

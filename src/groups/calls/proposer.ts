@@ -7,7 +7,7 @@ import type { SessionIndex, SessionTable } from "../log/session-table.ts";
 import type { CommandSupport } from "../log/version-agreement.ts";
 import { FRAME_COMMANDS_MAX } from "../peers/frame-codecs.ts";
 import { type AppliedBatch, type AppliedRepeats, repeatAt } from "../replica/replica.ts";
-import { BacklogLimit } from "./backlog-limit.ts";
+import { BacklogLimit, type RouteWindows } from "./backlog-limit.ts";
 import { CallPack } from "./call-pack.ts";
 import { type CallDeadline, endUsOf } from "./default-timeout.ts";
 import {
@@ -28,7 +28,7 @@ import {
 import { SentBatches } from "./sent-batches.ts";
 
 /** The connection to the current leader, which is this node or a connected one. */
-export interface LeaderConnection {
+export interface LeaderConnection extends RouteWindows {
   /** The link's send queue is backed up. More would only pile up there and be resent later. */
   readonly isFull: boolean;
   /**
@@ -38,8 +38,6 @@ export interface LeaderConnection {
   readonly noRoomAt: string | undefined;
   /** Commands that were not sent yet must wait. See `WriteHold`. */
   readonly isHeld?: boolean;
-  /** `Link.busyWindowBytes` of the link to the leader, or of the leader's links to a quorum. */
-  readonly busyWindowBytes?: number;
   openSession(key: string): void;
   closeSession(key: string): void;
   /**
@@ -176,7 +174,7 @@ export class Proposer {
    * A new command, such as the renewal of a lease, would wait long behind those that are on their way to the leader.
    */
   get isBacklogged(): boolean {
-    return this.#connection !== undefined && this.#backlog.isReachedBy(this.#bytes, this.#connection.busyWindowBytes);
+    return this.#connection !== undefined && this.#backlog.isReachedBy(this.#bytes, this.#connection);
   }
   /** The last waiting item, if it is a pack that more calls may join. */
   get openPack(): CallPack | undefined {

@@ -1,6 +1,7 @@
 import { MosaikError, queueMicrotask } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
+import type { Link } from "../../wire/index.ts";
 import type { Proposer } from "../calls/proposer.ts";
 import type { ReadRequests } from "../calls/read-requests.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
@@ -72,8 +73,11 @@ export class LeaderRoute {
     const connections = this.#connections;
     this.#proposer.setConnection({
       isFull: false,
+      get windowBytes() {
+        return widestOfQuorum(raftNode, connections, (link) => link.windowBytes ?? Number.POSITIVE_INFINITY);
+      },
       get busyWindowBytes() {
-        return busyWindowOfQuorum(raftNode, connections);
+        return widestOfQuorum(raftNode, connections, (link) => link.busyWindowBytes ?? 0);
       },
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
@@ -108,8 +112,11 @@ export class LeaderRoute {
       get isFull() {
         return connection.isSlow;
       },
+      get windowBytes() {
+        return connection.link.windowBytes;
+      },
       get busyWindowBytes() {
-        return connection.link.busyWindowBytes ?? 0;
+        return connection.link.busyWindowBytes;
       },
       get noRoomAt() {
         return connection.status.isFull ? "" : undefined;
@@ -129,13 +136,20 @@ export class LeaderRoute {
   }
 }
 
-/** The widest `Link.busyWindowBytes` that the links to enough followers for a quorum have. */
-function busyWindowOfQuorum({ self, driver }: RaftNode, connections: Connections): number {
+/** The widest window that the links to enough followers for a quorum have. Undefined for a single voter. */
+function widestOfQuorum(
+  { self, driver }: RaftNode,
+  connections: Connections,
+  windowOf: (link: Link) => number,
+): number | undefined {
   const { voters } = driver.raft;
-  const windows = voters.map((voter) =>
-    voter === self ? Number.POSITIVE_INFINITY : (connections.ofMember(voter)?.link.busyWindowBytes ?? 0),
-  );
-  return voters.length > 1 ? (windows.sort((a, b) => b - a)[Math.floor(voters.length / 2)] ?? 0) : 0;
+  if (voters.length <= 1) return undefined;
+  const windows = voters.map((voter) => {
+    if (voter === self) return Number.POSITIVE_INFINITY;
+    const connection = connections.ofMember(voter);
+    return connection === undefined ? 0 : windowOf(connection.link);
+  });
+  return windows.sort((a, b) => b - a)[Math.floor(voters.length / 2)];
 }
 
 function pathOf(refusal: MosaikError | undefined): string {
