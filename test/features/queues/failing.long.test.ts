@@ -58,6 +58,18 @@ scenario(
   SEEDS,
 );
 
+scenario(
+  "a job that `finish` ends counts as a success",
+  async (nodes) => {
+    const queue = (await voter(nodes, "ada")).collection(Charges);
+    queue.work((job) => (job.value === "bad" ? fail() : job.finish(() => {})));
+    await queue.add("bad", RETRIES);
+    for (let minute = 0; minute < 8; minute++) await Promise.all([queue.add("good"), nodes.sleep(60_000)]);
+    deepEqual([queue.counts.done, warningsAbout(nodes, "queue-failing")], [8, []]);
+  },
+  SEEDS,
+);
+
 const LONG_JOB_MS = 360_000;
 
 for (const [retries, concurrency, backoffMs] of [
