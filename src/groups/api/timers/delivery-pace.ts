@@ -10,13 +10,16 @@ const STEPS = [
   { untilMs: 10_000, share: 31 / 32 },
 ] as const;
 
+/** The part of a round's space in the outbox that one timer of this command takes. A round has 1. */
+export type CostOf = (command: string) => number;
+
 type Outbox = Pick<MachineOutbox, "bytes" | "backlogs">;
 
 interface QueuePace {
   /** A rebuild or a snapshot replaces it, and its counts start again. */
   backlog: Backlog;
-  /** What a timer emits, on average. It falls slowly, because a small round may miss the timers that emit. */
-  bytesPerTimer: number;
+  /** What a timer emits on average, for each command that emits to this queue. */
+  readonly bytesPerTimer: Map<string, number>;
   /** The value of `deliveredBytes` that makes up for the last round. */
   resumesAtBytes: number;
   /** When `deliveredBytes` last changed, or messages started to wait. */
@@ -35,31 +38,39 @@ export class DeliveryPace {
     this.#bytesMax = bytesMax;
   }
 
-  /** How many timers the next round may have. It is 0 while the round must wait. */
-  limit(outbox: Outbox, nowMs: number): number {
-    let [bytesPerTimer, roomBytes] = [0, Number.POSITIVE_INFINITY];
+  /** Undefined while the next round must wait. */
+  costs(outbox: Outbox, nowMs: number): CostOf | undefined {
+    const limits: { readonly pace: QueuePace; readonly roomBytes: number }[] = [];
     for (const backlog of outbox.backlogs) {
       const pace = this.#paceOf(backlog);
       const idleMs = idleMsOf(pace, nowMs);
       const share = STEPS.find(({ untilMs }) => idleMs < untilMs)?.share;
-      if (pace.bytesPerTimer === 0 || share === undefined) continue;
+      if (pace.bytesPerTimer.size === 0 || share === undefined) continue;
       // It is a share of what the other queues leave, so that their backlogs do not slow this one.
-      const ownRoomBytes = share * (this.#bytesMax - outbox.bytes + backlog.bytes) - backlog.bytes;
-      if (ownRoomBytes <= 0 && backlog.deliveredBytes < pace.resumesAtBytes) return 0;
-      bytesPerTimer += pace.bytesPerTimer;
-      roomBytes = Math.min(roomBytes, ownRoomBytes);
+      const roomBytes = share * (this.#bytesMax - outbox.bytes + backlog.bytes) - backlog.bytes;
+      if (roomBytes <= 0 && backlog.deliveredBytes < pace.resumesAtBytes) return undefined;
+      limits.push({ pace, roomBytes: Math.max(1, roomBytes) });
     }
-    return Math.max(1, Math.floor(roomBytes / bytesPerTimer));
+    return (command) =>
+      limits.reduce((sum, { pace, roomBytes }) => sum + (pace.bytesPerTimer.get(command) ?? 0) / roomBytes, 0);
   }
 
-  /** @returns a function to call once the round has ended */
-  startRound({ backlogs }: Outbox, count: number): () => void {
+  /** True if timers emit, and the outbox is over half full, so that deliveries probably decide how fast they fire. */
+  isLimiting({ bytes }: Outbox): boolean {
+    return bytes > this.#bytesMax / 2 && [...this.#queues.values()].some((pace) => pace.bytesPerTimer.size > 0);
+  }
+
+  /**
+   * @param commands - the name of each timer's command
+   * @returns a function to call once the round has ended
+   */
+  startRound({ backlogs }: Outbox, commands: readonly string[]): () => void {
     const before = backlogs.map((backlog) => ({ ...backlog, backlog }));
     return () => {
       for (const { backlog, firedBytes, deliveredBytes } of before) {
         const pace = this.#paceOf(backlog);
         const emittedBytes = backlog.firedBytes - firedBytes;
-        pace.bytesPerTimer = Math.floor(Math.max(emittedBytes / count, pace.bytesPerTimer / 2));
+        correctEstimates(pace.bytesPerTimer, commands, emittedBytes);
         pace.resumesAtBytes = deliveredBytes + emittedBytes;
       }
     };
@@ -68,7 +79,7 @@ export class DeliveryPace {
   #paceOf(backlog: Backlog): QueuePace {
     let pace = this.#queues.get(backlog.queue);
     if (pace?.backlog !== backlog) {
-      pace = { bytesPerTimer: 0, progress: undefined, ...pace, backlog, resumesAtBytes: 0 };
+      pace = { bytesPerTimer: new Map(), progress: undefined, ...pace, backlog, resumesAtBytes: 0 };
       this.#queues.set(backlog.queue, pace);
     }
     return pace;
@@ -81,4 +92,18 @@ function idleMsOf(pace: QueuePace, nowMs: number): number {
   if (bytes === 0) pace.progress = undefined;
   else if (pace.progress?.bytes !== deliveredBytes) pace.progress = { bytes: deliveredBytes, atMs: nowMs };
   return nowMs - (pace.progress?.atMs ?? nowMs);
+}
+
+/** Spreads a round's error over its commands. An estimate falls slowly, because a round may miss the timers that emit. */
+function correctEstimates(estimates: Map<string, number>, commands: readonly string[], emittedBytes: number): void {
+  const expectedBytes = commands.reduce((sum, command) => sum + (estimates.get(command) ?? 0), 0);
+  for (const command of new Set(commands)) {
+    const before = estimates.get(command) ?? 0;
+    const after =
+      emittedBytes >= expectedBytes
+        ? before + (emittedBytes - expectedBytes) / commands.length
+        : before * Math.max(1 / 2, emittedBytes / expectedBytes);
+    if (after < 1) estimates.delete(command);
+    else estimates.set(command, after);
+  }
 }

@@ -2,6 +2,7 @@ import type { Clock } from "../../../env/index.ts";
 import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
 import type { GroupMember } from "../../member/group-member.ts";
 import { CommandLimits, ROUND_MAX } from "./command-limits.ts";
+import type { CostOf } from "./delivery-pace.ts";
 import { FailedTimers } from "./failed-timers.ts";
 import { commandLostInRollback, HeldTimers } from "./held-timers.ts";
 import { PostponedTimers } from "./postponed-timers.ts";
@@ -82,10 +83,10 @@ export class TimerPicker {
   }
 
   /** May return none, if it has only passed over timers. */
-  pick(timers: MachineTimers, nowMs: number, countMax: number): readonly TimerCommand[] {
-    const postponed = this.#hasCaughtUp ? this.#pickPostponed(countMax) : [];
+  pick(timers: MachineTimers, nowMs: number, costOf: CostOf): readonly TimerCommand[] {
+    const postponed = this.#hasCaughtUp ? this.#pickPostponed(costOf) : [];
     this.#hasCaughtUp = false;
-    return postponed.length > 0 ? postponed : this.#pickInOrder(timers, nowMs, countMax);
+    return postponed.length > 0 ? postponed : this.#pickInOrder(timers, nowMs, costOf);
   }
 
   onSuccess({ name }: TimerCommand): void {
@@ -108,11 +109,12 @@ export class TimerPicker {
     this.#limits.reset();
   }
 
-  #pickInOrder(timers: MachineTimers, nowMs: number, countMax: number): TimerCommand[] {
+  #pickInOrder(timers: MachineTimers, nowMs: number, costOf: CostOf): TimerCommand[] {
     const round: TimerCommand[] = [];
     const counts = new Map<string, number>();
     const holds = this.#lostCommand !== undefined;
     const due = timers.due(nowMs, ROUND_MAX);
+    let cost = 0;
     for (const timer of due) {
       if (holds && timers.wasRestored(timer)) {
         this.#held.add(timer);
@@ -121,7 +123,8 @@ export class TimerPicker {
       const command = this.#commandOf(timer);
       if (command === undefined || this.#passOver(command)) continue;
       const count = counts.get(command.name) ?? 0;
-      if (round.length >= countMax || count >= this.#limits.of(command.name)) return round;
+      cost += costOf(command.name);
+      if ((round.length > 0 && cost > 1) || count >= this.#limits.of(command.name)) return round;
       counts.set(command.name, count + 1);
       round.push(command);
     }
@@ -129,8 +132,9 @@ export class TimerPicker {
     return round;
   }
 
-  #pickPostponed(countMax: number): TimerCommand[] {
-    const limitOf = (command: string): number => Math.min(countMax, this.#limits.of(command));
+  #pickPostponed(costOf: CostOf): TimerCommand[] {
+    const limitOf = (command: string): number =>
+      Math.min(Math.max(1, Math.floor(1 / costOf(command))), this.#limits.of(command));
     const timers = this.#postponed.next(this.#options.clock.monotonicMs(), limitOf);
     return timers.flatMap((timer) => this.#commandOf(timer) ?? []);
   }

@@ -22,7 +22,7 @@ const Payments = defineQueue<string>("payments", { keepDoneMs: 0 });
 const Orders = defineMachine("orders", {
   emits: [Mails, Payments],
   maxOutboxBytes: OUTBOX_BYTES_MAX,
-  onTimer: (id) => ({ fire: id }),
+  onTimer: (id) => (id.startsWith("expire") ? { expire: id } : { fire: id }),
   state: () => ({ fired: [] as string[], lateMs: 0 }),
   commands: {
     set(_, ids: readonly string[], context: ApplyContext) {
@@ -30,6 +30,7 @@ const Orders = defineMachine("orders", {
       for (const id of ids) setTimer(context, `${id} ${atMs}`, atMs);
     },
     pay: (_, __: null, context: ApplyContext) => emit(context, Payments, VALUE),
+    expire: (_, __: string) => {},
     fire(state, timer: string, context: ApplyContext) {
       const [id, atMs] = timer.split(" ") as [string, string];
       state.fired.push(id);
@@ -92,6 +93,14 @@ scenario("the backlog of one queue does not slow a burst of timers for a differe
   await orders.execute({ set: renewals });
   for (let left = 200; left > 0; left--) await Promise.all([orders.execute({ pay: null }), nodes.sleep(10)]);
   await expectOnTime(orders, [...reminders, ...renewals]);
+});
+
+scenario("timers that emit nothing do not let the next ones that emit exceed their share", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: [...idsOf("remind", 700), ...idsOf("expire", 2_000), ...idsOf("reminder", 300)] });
+  await nodes.sleep(1_000);
+  const count = await dropMessages(orders, Mails);
+  ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
 });
 
 scenario("a burst of timers leaves room for commands, until its queue takes nothing for ten seconds", async (nodes) => {
