@@ -15,6 +15,7 @@ const COMMANDS = {
   screenshot: () => runCompiled("test/system/tools/screenshot.ts", []),
   sim,
   soak,
+  "test:guests": (args) => runTypeScript("test/system/guests/main.ts", args),
   "test:namespaces": (args) => runCompiled("test/system/namespaces/main.ts", args),
   "test:package": (args) => runTypeScript("test/compat/package/main.ts", args),
   "test:sql": testSql,

@@ -17,8 +17,10 @@ const { parts, seed, isListing, isJson } = parse();
 if (isListing) {
   for (const part of parts) {
     const { name, minutes } = part;
-    if (isJson) console.log(JSON.stringify({ name, seed, limitMinutes: limitMinutesOf(part) }));
-    else console.log(`${name.padEnd(18)} ${String(minutes).padStart(3)} min  ${describeCommand(part)}`);
+    if (!isJson) console.log(`${name.padEnd(18)} ${String(minutes).padStart(3)} min  ${describeCommand(part)}`);
+    // The workflow runs no guests.
+    else if (part.script !== "test:guests")
+      console.log(JSON.stringify({ name, seed, limitMinutes: limitMinutesOf(part) }));
   }
 } else {
   exitOnSignals();

@@ -43,7 +43,7 @@ export function releases(): ReadonlyMap<string, string> {
 }
 
 /** @throws MissingRelease */
-function commitOf(version: string): string {
+export function commitOf(version: string): string {
   const all = releases();
   const commit = all.get(version);
   if (commit !== undefined) return commit;

@@ -161,6 +161,16 @@ export function findQemu(): Program {
   return findOrInstall("qemu-system-x86_64", "qemu-system-x86");
 }
 
+/** What test/system/guests needs to build images, and to boot them. */
+export function findGuestTools(): void {
+  if (process.getuid?.() !== 0) throw new MissingPeer("only root can build the image of a guest");
+  findQemu();
+  const programs = "qemu-img mmdebstrap cpio depmod mke2fs ip ssh";
+  const isComplete = () => spawnSync("which", programs.split(" "), { env: ADMIN_ENV }).status === 0;
+  if (!isComplete()) install("qemu-utils", "mmdebstrap", "cpio", "kmod", "e2fsprogs", "iproute2", "openssh-client");
+  if (!isComplete()) throw new MissingPeer(`one of these was not found, and cannot be installed: ${programs}`);
+}
+
 export function findWine(): Program {
   findNamespaces();
   return findOrInstall("wine", "wine");
