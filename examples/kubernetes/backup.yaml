@@ -27,6 +27,8 @@ spec:
       template:
         spec:
           restartPolicy: Never
+          # Without this, the command is PID 1, and ignores SIGTERM while it starts.
+          shareProcessNamespace: true
           securityContext:
             runAsNonRoot: true
             runAsUser: 1000

@@ -15,6 +15,8 @@ spec:
     spec:
       # Allows 25 s for the last backup. Kubernetes stops pods in no particular order, so stop this one before the service.
       terminationGracePeriodSeconds: 35
+      # Without this, the command is PID 1, and ignores SIGTERM while it starts.
+      shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

@@ -47,6 +47,8 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 17 s for `network.close()`.
       terminationGracePeriodSeconds: 35
+      # Without this, the command is PID 1, and ignores SIGTERM while it starts.
+      shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

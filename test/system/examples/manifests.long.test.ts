@@ -247,6 +247,12 @@ describe("the pods run without privileges", () => {
     ]);
   });
 
+  it("no command that stops gracefully is PID 1, which would ignore SIGTERM while it starts", () => {
+    const job = at(readObjects("examples/kubernetes/backup.yaml").get("CronJob stock-backup"), "spec.jobTemplate");
+    for (const pod of [...pods, at(job, "spec.template")])
+      if (pod !== restore) equal(at(pod, "spec.shareProcessNamespace"), "true");
+  });
+
   it("they run as the numeric user of the Dockerfile, who can write to the volume", () => {
     const dockerfile = read("examples/Dockerfile");
     const [, user, group] = /^USER ([1-9]\d*):(\d+)$/m.exec(dockerfile) ?? [];
