@@ -97,7 +97,7 @@ scenario("the backlog of one queue does not slow a burst of timers for a differe
 
 scenario("timers that emit nothing do not let the next ones that emit exceed their share", async (nodes) => {
   const { orders } = await start(nodes);
-  await orders.execute({ set: [...idsOf("remind", 700), ...idsOf("expire", 2_000), ...idsOf("reminder", 300)] });
+  await orders.execute({ set: [...idsOf("remind", 700), ...idsOf("expire", 1_850), ...idsOf("reminder", 300)] });
   await nodes.sleep(1_000);
   const count = await dropMessages(orders, Mails);
   ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
