@@ -1,4 +1,4 @@
-import type { Backlog, MachineOutbox } from "../../machine/outbox.ts";
+import type { MachineOutbox, QueueBacklog } from "../../machine/outbox.ts";
 
 /**
  * The share of the outbox that timers may fill with messages for one queue, by the time since its last delivery. The
@@ -17,7 +17,7 @@ type Outbox = Pick<MachineOutbox, "bytes" | "backlogs">;
 
 interface QueuePace {
   /** A rebuild or a snapshot replaces it, and its counts start again. */
-  backlog: Backlog;
+  backlog: QueueBacklog;
   /** What a timer emits on average, for each command that emits to this queue. */
   readonly bytesPerTimer: Map<string, number>;
   /** The value of `deliveredBytes` that makes up for the last round. */
@@ -76,7 +76,7 @@ export class DeliveryPace {
     };
   }
 
-  #paceOf(backlog: Backlog): QueuePace {
+  #paceOf(backlog: QueueBacklog): QueuePace {
     let pace = this.#queues.get(backlog.queue);
     if (pace?.backlog !== backlog) {
       pace = { bytesPerTimer: new Map(), progress: undefined, ...pace, backlog, resumesAtBytes: 0 };
