@@ -13,7 +13,7 @@ import type { DashboardData } from "../../../src/cli/ui/dashboard-data.ts";
 import { PageServer } from "../../../src/cli/ui/page-server.ts";
 import { readPage } from "../../../src/cli/ui/read-page-file.ts";
 import { Network } from "../../../src/index.ts";
-import type { RoleSummary } from "../../../src/inspection/index.ts";
+import type { GroupSummary, RoleSummary } from "../../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
 import { buildPage, startMosaik } from "../../features/cli/mosaik.ts";
 import { forkProgram, kill, nextMessage } from "../../support/children.ts";
@@ -287,6 +287,42 @@ describe("the page of a large network", () => {
         await server.close();
       }
     });
+  }
+});
+
+it("shows a stalled queue, a database's writer lock and its free space", async () => {
+  const status = largeClusterStatus(2, 1);
+  const [jobs, sales] = status.groups as [GroupSummary, GroupSummary];
+  const queue = {
+    ...{ name: "tickets", workers: 1, isPaused: false },
+    counts: { waiting: 2, delayed: 0, blocked: 0, running: 1, done: 0, failed: 0, cancelled: 0 },
+    stall: { lengthMs: 240_000, job: { id: HOSTILE, worker: "bob", ageMs: 300_000 } },
+  };
+  const database = {
+    ...{ bytes: 2 ** 20, copies: [], fullestVolume: { node: "cyd", freeBytes: 0 } },
+    writerLock: { holder: "ada", heldMs: 12_000, waiting: 99 },
+  };
+  const groups = [
+    { ...jobs, collections: jobs.collections && { ...jobs.collections, queueCount: 1, queues: [queue] } },
+    { ...sales, collections: null, database },
+  ];
+  const server = await PageServer.listen(readPage(), 0);
+  const ended = new AbortController();
+  const following = server.follow(async () => ({ ...status, groups }), 1_000, ended.signal);
+  try {
+    const seen = await open(server.url);
+    const firstRowOf = (section: string) =>
+      seen.page.locator(`section[aria-labelledby=${section}] tbody tr`).first().textContent();
+    equal(await firstRowOf("stalled-queues"), `group-0/tickets4 min${HOSTILE}bob5 min`);
+    equal(await firstRowOf("locks"), "databasewriter lockgroup-1ada12 s99");
+    equal(await firstRowOf("databases"), "group-11 MiB0 MiB on cyd–");
+    await examine(seen.page, "blocked", LOOKS.slice(0, 2));
+    deepEqual(seen.complaints, []);
+    await seen.page.close();
+  } finally {
+    ended.abort();
+    await following;
+    await server.close();
   }
 });
 
