@@ -274,7 +274,7 @@ export const METRICS = {
   queueStalled: gauge(
     "queue_stalled_seconds",
     "group, queue",
-    "How long due jobs have waited while no attempt ended or saved progress. 0 below three minutes.",
+    "How long the queue has stood still, or 0 below three minutes.",
   ),
   queueLag: gauge(
     "queue_lag_items",
