@@ -34,6 +34,7 @@ export const UNTIMED = Number.POSITIVE_INFINITY;
 
 const WINDOW_US = 60_000_000;
 const SLOT_US = 5_000_000;
+const TIMED_QUERIES_MAX = 10_000;
 
 export interface RecentCalls {
   readonly count: number;
@@ -91,6 +92,18 @@ export class CallOutcomes {
    */
   onSuccess(beginUs: number, count = 1): void {
     this.#addCalls(beginUs, count);
+  }
+
+  /**
+   * Like `onSuccess`. A weak query is so fast that reading the clock would slow it, so only the first ones of a slot
+   * are timed.
+   */
+  onWeakQuery(beginUs: number): void {
+    const slot = this.#slots.at(-1);
+    if (slot === undefined || slot.count < TIMED_QUERIES_MAX || beginUs - slot.startUs >= SLOT_US)
+      return this.onSuccess(beginUs);
+    slot.count++;
+    this.count++;
   }
 
   /** Records a call that threw. It has failed only if the group is to blame. */
