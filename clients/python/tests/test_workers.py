@@ -113,6 +113,16 @@ class Workers(ServerTest):
         self.assertIn("KeyError: 'email'", raised["failure"]["message"])
         self.assertNotIn("failed", self.stock)
 
+    def test_a_rejection_is_logged_without_a_traceback(self) -> None:
+        def handle(job: Job[str]) -> None:
+            raise Reject("card-declined")
+
+        with self.assertLogs("mosaik") as logs:
+            self.start(handle)
+            self.wait_for(self.jobs.add("soup"), "failed")
+        (record,) = (one for one in logs.records if "card-declined" in one.getMessage())
+        self.assertIsNone(record.exc_info)
+
     def test_cancelling_aborts_the_handler_and_frees_its_slot(self) -> None:
         self.start(lambda job: job.aborted.wait() if job.value else "next")
         self.wait_for(self.jobs.add(True, id="cancel"), "running")
