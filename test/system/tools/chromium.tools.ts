@@ -290,7 +290,7 @@ describe("the page of a large network", () => {
   }
 });
 
-it("shows a stalled queue, a database's writer lock and its free space", async () => {
+it("shows each symptom, a database's writer lock and its free space", async () => {
   const status = largeClusterStatus(2, 1);
   const [jobs, sales] = status.groups as [GroupSummary, GroupSummary];
   const queue = {
@@ -302,9 +302,16 @@ it("shows a stalled queue, a database's writer lock and its free space", async (
     ...{ bytes: 2 ** 20, copies: [], fullestVolume: { node: "cyd", freeBytes: 0 } },
     writerLock: { holder: "ada", heldMs: 12_000, waiting: 99 },
   };
+  const failures = [{ code: "group-offline", node: "bob", count: 12 }];
+  const calls = { count: 90, failed: 12, failures, slowest: { ms: 10_000, node: "bob" } };
+  const instability = {
+    failovers: 0,
+    losses: [{ node: "ada", reason: "blocked", count: 2, blockedMs: 2_600 }],
+    reconnections: [{ between: ["ada", "cyd"], count: 4 }],
+  };
   const groups = [
     { ...jobs, collections: jobs.collections && { ...jobs.collections, queueCount: 1, queues: [queue] } },
-    { ...sales, collections: null, database },
+    { ...sales, collections: null, database, calls, instability },
   ];
   const server = await PageServer.listen(readPage(), 0);
   const ended = new AbortController();
@@ -314,6 +321,11 @@ it("shows a stalled queue, a database's writer lock and its free space", async (
     const firstRowOf = (section: string) =>
       seen.page.locator(`section[aria-labelledby=${section}] tbody tr`).first().textContent();
     equal(await firstRowOf("stalled-queues"), `group-0/tickets4 min${HOSTILE}bob5 min`);
+    equal(await firstRowOf("calls"), "group-19010.0 s on bob12group-offline: 12 on bob");
+    match(
+      (await firstRowOf("instability")) ?? "",
+      /^group-1ada lost the leadership 2 times, .* blocked for up to 2\.6 s$/,
+    );
     equal(await firstRowOf("locks"), "databasewriter lockgroup-1ada12 s99");
     equal(await firstRowOf("databases"), "group-11 MiB0 MiB on cyd–");
     await examine(seen.page, "blocked", LOOKS.slice(0, 2));
