@@ -1,14 +1,12 @@
 import type { MachineOutbox, QueueBacklog } from "../../machine/outbox.ts";
 
 /**
- * The share of the outbox that timers may fill with messages for one queue, by the time since its last delivery. The
- * first step is short, because all later timers wait too. The second keeps a little space for the application's own
- * commands through a failover or a slow job. After that, waiting would not help.
+ * The share of the outbox that timers may fill with messages for one queue. If it takes no deliveries, they get nearly
+ * all of it, because later timers wait too. The rest is for the application's own commands: a full outbox would stop
+ * those, and the timers as well.
  */
-const STEPS = [
-  { untilMs: 1_250, share: 3 / 4 },
-  { untilMs: 10_000, share: 31 / 32 },
-] as const;
+const SHARE = { flowing: 3 / 4, stalled: 31 / 32 } as const;
+const STALLED_AFTER_MS = 1_250;
 
 /** The part of a round's space in the outbox that one timer of this command takes. A round has 1. */
 export type CostOf = (command: string) => number;
@@ -44,8 +42,8 @@ export class DeliveryPace {
     for (const backlog of outbox.backlogs) {
       const pace = this.#paceOf(backlog);
       const idleMs = idleMsOf(pace, nowMs);
-      const share = STEPS.find(({ untilMs }) => idleMs < untilMs)?.share;
-      if (pace.bytesPerTimer.size === 0 || share === undefined) continue;
+      if (pace.bytesPerTimer.size === 0) continue;
+      const share = idleMs < STALLED_AFTER_MS ? SHARE.flowing : SHARE.stalled;
       // It is a share of what the other queues leave, so that their backlogs do not slow this one.
       const roomBytes = share * (this.#bytesMax - outbox.bytes + backlog.bytes) - backlog.bytes;
       if (roomBytes <= 0 && backlog.deliveredBytes < pace.resumesAtBytes) return undefined;

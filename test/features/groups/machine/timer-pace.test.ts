@@ -103,7 +103,7 @@ scenario("timers that emit nothing do not let the next ones that emit exceed the
   ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
 });
 
-scenario("a burst of timers leaves room for commands, until its queue takes nothing for ten seconds", async (nodes) => {
+scenario("a burst of timers leaves room for commands, even if its queue takes nothing", async (nodes) => {
   const { orders } = await start(nodes);
   await orders.execute({ set: idsOf("remind", 6_000) });
   for (const pauseMs of [1_000, 1_000, 8_000, 1_000]) {
@@ -115,8 +115,16 @@ scenario("a burst of timers leaves room for commands, until its queue takes noth
   }
   await nodes.sleep(500);
   await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is nearly full/);
-  await nodes.sleep(11_000);
+  await nodes.sleep(30_000);
+  await orders.execute({ pay: null });
+});
+
+scenario("an outbox that commands have filled delays timers, which are not reported as late too", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: ["timeout"] });
+  await orders.executeMany(idsOf("remind", 1_100).map((id) => ({ fire: `${id} 0` })));
   await rejects(orders.execute({ pay: null }), { code: "group-full" });
+  await nodes.sleep(12_000);
   await expectProblem(nodes, "ada", "timers-delayed", /the outbox of group `shop` is full/);
   const { problems } = nodes.network("ada").status();
   equal(
