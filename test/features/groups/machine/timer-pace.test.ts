@@ -1,5 +1,5 @@
 // Timers wait for deliveries only if the outbox is about to fill. Discarding messages stands in for a delivery.
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, ok, rejects } from "node:assert/strict";
 import {
   type ApplyContext,
   defineMachine,
@@ -116,7 +116,7 @@ scenario("a burst of timers leaves room for commands, even if its queue takes no
   await nodes.sleep(500);
   await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is nearly full/);
   await nodes.sleep(30_000);
-  await orders.execute({ pay: null });
+  await doesNotReject(orders.execute({ pay: null }));
 });
 
 scenario("an outbox that commands have filled delays timers, which are not reported as late too", async (nodes) => {
