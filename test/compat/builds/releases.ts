@@ -100,7 +100,7 @@ export async function buildOf(version: string, entry = 'export * from "./src/ind
         entryPoints: hasSqlite ? ["index.ts", "sqlite.ts"] : ["index.ts"],
         plugins: hasSqlite ? [await sqliteEmbedderOf(source)] : [],
         // `dns-packet` is CommonJS, and requires a module of Node.
-        banner: { js: 'const require = process.getBuiltinModule;' },
+        banner: { js: "const require = process.getBuiltinModule;" },
         ...{ absWorkingDir: source, outdir: join(partial, "dist") },
         ...{ bundle: true, splitting: true, format: "esm", platform: "node", target: "node20" },
       });

@@ -213,6 +213,7 @@ function names(text: string): ReadonlySet<string> {
 export const REPEATABLE = [
   "src",
   "test/sim/random",
+  "test/sim/troubles/run",
   "test/sim/linearizability",
   "test/sim/disks",
   "test/sim/invariants",

@@ -37,7 +37,8 @@ export async function findRegressions(
     if (old.error !== undefined || current.error !== undefined) break;
     before.push(old);
     after.push(current);
-    suspects = (suspects ?? measuresOf(old, current)).filter(([lane, measure]) => {
+    suspects ??= measuresOf(old, current);
+    suspects = suspects.filter(([lane, measure]) => {
       const valuesOf = (runs: readonly Run[]): number[] => runs.map(({ lanes }) => lanes[lane]?.[measure] ?? 0);
       const verdict = verdictOf(valuesOf(before), valuesOf(after), measure);
       const codes = [...new Set(after.flatMap(({ lanes }) => lanes[lane]?.codes ?? []))];
@@ -51,9 +52,17 @@ export async function findRegressions(
   return confirmed;
 }
 
+/** True if a run cost so little that no other can be clearly better, which saves running the other build. */
+export function isHarmless({ lanes }: Run): boolean {
+  const measures = Object.keys(CLEARLY_ABOVE) as Measure[];
+  return Object.values(lanes).every((lane) => measures.every((measure) => lane[measure] < CLEARLY_ABOVE[measure](0)));
+}
+
 function measuresOf(old: Run, current: Run): (readonly [LaneName, Measure])[] {
-  return (Object.entries(current.lanes) as [LaneName, LaneResult][]).flatMap(([lane, { done }]) => {
-    const hasMedian = Math.min(done, old.lanes[lane]?.done ?? 0) >= MEDIAN_CALLS_MIN;
+  return (Object.entries(current.lanes) as [LaneName, LaneResult][]).flatMap(([lane, { done, waitMs }]) => {
+    const { done: oldDone = 0, waitMs: oldWaitMs = 0 } = old.lanes[lane] ?? {};
+    // If the longest wait has clearly shrunk, a higher median only shows that the waits are spread more evenly.
+    const hasMedian = Math.min(done, oldDone) >= MEDIAN_CALLS_MIN && oldWaitMs < CLEARLY_ABOVE.waitMs(waitMs);
     const measures: readonly Measure[] = hasMedian ? ["waitMs", "medianMs", "failed"] : ["waitMs", "failed"];
     return measures.map((measure) => [lane, measure] as const);
   });

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { MissingRelease, ROOT } from "../../compat/builds/releases.ts";
+import { type Bounds, findViolations, QUICK_CASES, QUICK_SEED, quickCells } from "./bounds.ts";
 import { CHECKOUT, loadBuild } from "./builds.ts";
-import { findRegressions } from "./compare.ts";
+import { findRegressions, isHarmless } from "./compare.ts";
 import { lineOfRegression, linesOfRun, nameOf, titleOf } from "./report.ts";
 import { cellNamed, longCells, tableCells } from "./run/cells.ts";
 import { VARIANTS } from "./run/draws.ts";
@@ -18,6 +19,7 @@ Applies one trouble at a time to an application in the simulator, and shows whic
 
 --against VERSION  Shows only what is clearly worse than on that release, and fails if anything is
 --build VERSION    Runs a release, 0.10.0 or later, instead of this checkout. Against itself, it gets other seeds
+--quick            Runs a few cases, and fails if one exceeds its bounds
 --long             Runs pairs of troubles, and troubles that last for minutes
 --only PATTERN     Runs the cases that match a regular expression, or any one cell, such as five/leader.crash+import.map
 --seed N           Draws other sizes, rates and lengths. Default: 1
@@ -40,9 +42,10 @@ function parse(args: string[]) {
       options: {
         against: { type: "string" },
         build: { type: "string", default: CHECKOUT },
+        quick: { type: "boolean", default: false },
         long: { type: "boolean", default: false },
         only: { type: "string", default: "" },
-        seed: { type: "string", default: "1" },
+        seed: { type: "string", default: String(QUICK_SEED) },
         list: { type: "boolean", default: false },
         logs: { type: "boolean", default: false },
         jobs: { type: "string", default: String(availableParallelism()) },
@@ -51,6 +54,8 @@ function parse(args: string[]) {
       },
     });
     const [seed, jobs] = [positiveInteger("--seed", values.seed), positiveInteger("--jobs", values.jobs)];
+    if (values.quick && (values.long || seed !== QUICK_SEED))
+      throw new Error("--quick has fixed cases, so it takes neither --long nor --seed");
     return { ...values, seed, jobs, pattern: new RegExp(values.only) };
   } catch (error) {
     throw new UsageError((error as Error).message);
@@ -62,19 +67,20 @@ function positiveInteger(name: string, text: string): number {
   return Number(text);
 }
 
-function casesOf({ long, only, pattern, seed }: Options): Case[] {
+function casesOf({ quick, long, only, pattern, seed }: Options): Case[] {
   const [named = ""] = only.split("#");
   const isNamed = cellNamed(named) !== undefined;
-  const tier = long ? longCells(new SeededRandom(seed, "pairs")) : tableCells();
+  const tier = quick ? quickCells() : long ? longCells(new SeededRandom(seed, "pairs")) : tableCells();
   const cases = (isNamed ? [named] : tier)
     .flatMap((cell) => Array.from({ length: VARIANTS }, (_, variant) => ({ cell, seed, variant })))
+    .filter((one) => !quick || nameOf(one) in QUICK_CASES)
     .filter((one) => (isNamed ? [one.cell, nameOf(one)].includes(only) : pattern.test(nameOf(one))));
   if (cases.length === 0) throw new UsageError(`no case matches "${only}"; --list shows them`);
   return cases;
 }
 
 /** Runs a case, and prints its result. @returns whether it passed */
-async function check(given: Case, { build, against, logs }: Options, runner: Runner): Promise<boolean> {
+async function check(given: Case, { build, against, quick, logs }: Options, runner: Runner): Promise<boolean> {
   const findings = new Set<string>();
   const runOn = async (one: string, repeat: number): Promise<Run> => {
     const run = logs
@@ -86,15 +92,20 @@ async function check(given: Case, { build, against, logs }: Options, runner: Run
     return run;
   };
   const first = await runOn(build, 0);
-  if (against !== undefined) {
+  if (quick) {
+    const bounds = QUICK_CASES[nameOf(given)] as Bounds;
+    for (const line of await findViolations(bounds, first, (repeat) => runOn(build, repeat))) findings.add(line);
+  }
+  if (against !== undefined && !isHarmless(first)) {
     const offset = against === build ? OTHER_REPEATS : 0;
-    const regressions = await findRegressions(async (repeat) => [
+    const runBoth = async (repeat: number): Promise<[Run, Run]> => [
       await runOn(against, offset + repeat),
       repeat === 0 ? first : await runOn(build, repeat),
-    ]);
+    ];
+    const regressions = await findRegressions(runBoth);
     for (const regression of regressions) findings.add(lineOfRegression(regression));
   }
-  const lines = [...(against === undefined ? linesOfRun(first) : []), ...findings];
+  const lines = [...(against === undefined && !quick ? linesOfRun(first) : []), ...findings];
   console.log([`${findings.size === 0 ? "ok    " : "FAILED"} ${titleOf(given, first)}`, ...lines].join("\n         "));
   return findings.size === 0;
 }

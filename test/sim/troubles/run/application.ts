@@ -121,10 +121,10 @@ export async function startApp(deployment: Deployment, name: string, network: Ne
   for (const other of Object.keys(layout)) if (other !== name) network.services.serve(serviceFor(other), () => 1);
   const service = network.services.connect(serviceFor(name));
   const news = network.topics.open(definitions.News);
-  const { fetch } = mosaik.simulatedGateway({ group: data, collections: [Values, Imports, Locks], token: TOKEN });
+  const gateway = mosaik.simulatedGateway({ group: data, collections: [Values, Imports, Locks], token: TOKEN });
   const clientEnv = { clock: env.clock, random: env.random, after: env.after.bind(env), warn: () => {} };
   const connect = (timeoutMs?: number) =>
-    mosaik.openClient(clientEnv, "http://gateway", { token: TOKEN, fetch, timeoutMs });
+    mosaik.openClient(clientEnv, "http://gateway", { token: TOKEN, fetch: gateway.fetch, timeoutMs });
 
   await Promise.all([work, data, db, service].map((one) => one.when.online()));
   const inbox = await news.subscribe(name);
