@@ -48,6 +48,7 @@ const MANUAL = {
     "operating/monitoring",
     "operating/logging",
     "operating/limits",
+    "operating/troubles",
     "operating/problems",
     "operating/backup",
     "operating/quorum-loss",
