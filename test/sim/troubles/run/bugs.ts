@@ -47,14 +47,18 @@ export function fullQueue(filledBy: "commands" | "timers"): Act {
   };
 }
 
-/** A transaction holds the database's writer lock, and does not continue. If it fails, its caller tries again. */
+/** A connection's transaction keeps the database's writer lock, and never commits. When it expires, its caller starts another. */
 export const stuckTransaction: Act = async (scene) => {
-  for (let attempt = 0; !scene.isOver(); await scene.sim.sleep(100)) {
-    await call(scene, `transaction/${attempt++}`, ({ db }) =>
-      db.transaction(async (transaction) => {
-        await transaction.query("INSERT OR REPLACE INTO items VALUES ('stuck', '')");
-        await scene.end;
-      }),
-    );
+  for (let attempt = 0; !scene.isOver(); await scene.sim.sleep(1)) {
+    await call(scene, `transaction/${attempt++}`, async ({ db }) => {
+      const connection = db.connect();
+      try {
+        await connection.query("BEGIN");
+        for (; !scene.isOver(); await scene.sim.sleep(500))
+          await connection.query("INSERT OR REPLACE INTO items VALUES ('stuck', '')");
+      } finally {
+        await connection.close();
+      }
+    });
   }
 };
