@@ -7,6 +7,10 @@ import type { MachineOutbox, QueueBacklog } from "../../machine/outbox.ts";
  */
 const SHARE = { flowing: 3 / 4, stalled: 31 / 32 } as const;
 const STALLED_AFTER_MS = 1_250;
+/** A round takes at most this part of the free space, because its timers may emit more than earlier ones did. */
+const ROUND_SHARE = 1 / 4;
+/** Beyond the larger share, timers get only this part of the deliveries, because commands may emit to the queue too. */
+const CROWDED_SHARE = 1 / 4;
 
 /** The part of a round's space in the outbox that one timer of this command takes. A round has 1. */
 export type CostOf = (command: string) => number;
@@ -18,8 +22,8 @@ interface QueuePace {
   backlog: QueueBacklog;
   /** What a timer emits on average, for each command that emits to this queue. */
   readonly bytesPerTimer: Map<string, number>;
-  /** The value of `deliveredBytes` that makes up for the last round. */
-  resumesAtBytes: number;
+  /** What the last round emitted, and the value of `deliveredBytes` at its start. */
+  lastRound: { readonly emittedBytes: number; readonly deliveredBytes: number } | undefined;
   /** When `deliveredBytes` last changed, or messages started to wait. */
   progress: { readonly bytes: number; readonly atMs: number } | undefined;
 }
@@ -39,15 +43,17 @@ export class DeliveryPace {
   /** Undefined while the next round must wait. */
   costs(outbox: Outbox, nowMs: number): CostOf | undefined {
     const limits: { readonly pace: QueuePace; readonly roomBytes: number }[] = [];
+    const freeBytes = this.#bytesMax - outbox.bytes;
     for (const backlog of outbox.backlogs) {
       const pace = this.#paceOf(backlog);
       const idleMs = idleMsOf(pace, nowMs);
       if (pace.bytesPerTimer.size === 0) continue;
       const share = idleMs < STALLED_AFTER_MS ? SHARE.flowing : SHARE.stalled;
       // It is a share of what the other queues leave, so that their backlogs do not slow this one.
-      const roomBytes = share * (this.#bytesMax - outbox.bytes + backlog.bytes) - backlog.bytes;
-      if (roomBytes <= 0 && backlog.deliveredBytes < pace.resumesAtBytes) return undefined;
-      limits.push({ pace, roomBytes: Math.max(1, roomBytes) });
+      const spaceBytes = freeBytes + backlog.bytes;
+      const roomBytes = share * spaceBytes - backlog.bytes;
+      if (roomBytes <= 0 && isAhead(pace, backlog.bytes > SHARE.stalled * spaceBytes)) return undefined;
+      limits.push({ pace, roomBytes: Math.max(1, Math.min(roomBytes, ROUND_SHARE * freeBytes)) });
     }
     return (command) =>
       limits.reduce((sum, { pace, roomBytes }) => sum + (pace.bytesPerTimer.get(command) ?? 0) / roomBytes, 0);
@@ -69,7 +75,7 @@ export class DeliveryPace {
         const pace = this.#paceOf(backlog);
         const emittedBytes = backlog.firedBytes - firedBytes;
         correctEstimates(pace.bytesPerTimer, commands, emittedBytes);
-        pace.resumesAtBytes = deliveredBytes + emittedBytes;
+        pace.lastRound = { emittedBytes, deliveredBytes };
       }
     };
   }
@@ -77,11 +83,17 @@ export class DeliveryPace {
   #paceOf(backlog: QueueBacklog): QueuePace {
     let pace = this.#queues.get(backlog.queue);
     if (pace?.backlog !== backlog) {
-      pace = { bytesPerTimer: new Map(), progress: undefined, ...pace, backlog, resumesAtBytes: 0 };
+      pace = { bytesPerTimer: new Map(), progress: undefined, ...pace, backlog, lastRound: undefined };
       this.#queues.set(backlog.queue, pace);
     }
     return pace;
   }
+}
+
+/** True until the queue's deliveries have made up for the last round. */
+function isAhead({ backlog, lastRound }: QueuePace, isCrowded: boolean): boolean {
+  if (lastRound === undefined) return false;
+  return (backlog.deliveredBytes - lastRound.deliveredBytes) * (isCrowded ? CROWDED_SHARE : 1) < lastRound.emittedBytes;
 }
 
 /** Records a queue's progress, and returns how long its messages have waited without any. */

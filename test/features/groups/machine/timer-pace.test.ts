@@ -30,12 +30,14 @@ const Orders = defineMachine("orders", {
       for (const id of ids) setTimer(context, `${id} ${atMs}`, atMs);
     },
     pay: (_, __: null, context: ApplyContext) => emit(context, Payments, VALUE),
+    mail: (_, __: null, context: ApplyContext) => emit(context, Mails, VALUE),
     expire: (_, __: string) => {},
     fire(state, timer: string, context: ApplyContext) {
       const [id, atMs] = timer.split(" ") as [string, string];
       state.fired.push(id);
       state.lateMs = Math.max(state.lateMs, context.timeMs - Number(atMs));
-      if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, VALUE);
+      const value = id.startsWith("remind-at-length") ? VALUE.repeat(3) : VALUE;
+      if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, value);
     },
   },
   queries: { fired: ({ fired }) => fired, lateMs: ({ lateMs }) => lateMs },
@@ -117,6 +119,26 @@ scenario("a burst of timers leaves room for commands, even if its queue takes no
   await expectProblem(nodes, "ada", "timers-late", /late, because the outbox is nearly full/);
   await nodes.sleep(30_000);
   await doesNotReject(orders.execute({ pay: null }));
+});
+
+scenario("a burst of timers leaves room for commands, even if its messages become larger", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: [...idsOf("remind", 800), ...idsOf("remind-at-length", 300)] });
+  await nodes.sleep(3_000);
+  await doesNotReject(orders.execute({ pay: null }));
+});
+
+scenario("a burst of timers leaves room for commands that emit to the same slow queue", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  deliverJobs(orders, jobs, Mails);
+  const worker = jobs.collection(Mails).work(() => nodes.sleep(2_000));
+  await orders.execute({ set: idsOf("remind", 1_500) });
+  await nodes.sleep(5_000);
+  const firedCount = (await firedOn(orders)).length;
+  for (let left = 60; left > 0; left--)
+    await Promise.all([doesNotReject(orders.execute({ mail: null })), nodes.sleep(3_000)]);
+  ok((await firedOn(orders)).length > firedCount + 10, "the timers have stopped");
+  await worker.close();
 });
 
 scenario("an outbox that commands have filled delays timers, which are not reported as late too", async (nodes) => {
