@@ -77,10 +77,12 @@ export async function leaderAndFollowers(
 ): Promise<Roles> {
   const start = async (name: keyof Roles): Promise<CollectionGroup> => {
     const network = await nodes.start(name, options[name]);
-    return network.collections.join("shop", { expect: 3, leadership: name === "leader" ? "normal" : "never" });
+    return network.collections.join("shop", { expect: 3 });
   };
   const roles = { leader: await start("leader"), writer: await start("writer"), other: await start("other") };
   for (const group of Object.values(roles)) await group.collection(defineMap<string, number>("first")).set("x", 0);
+  // With `leadership: "never"` for the others, the leader would delay no entry.
+  await roles.leader.transferLeadership(nodes.network("leader").peerId);
   await nodes.sleep(500);
   return roles;
 }
