@@ -3,6 +3,8 @@ services:
   visits:
     image: registry.example/visits:1
     command: [node, /app/main.mjs]
+    # Without this, the command is PID 1, and ignores SIGTERM while it starts.
+    init: true
     deploy:
       replicas: 3
     environment:

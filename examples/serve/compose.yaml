@@ -3,6 +3,8 @@ x-server: &server
   image: registry.example/mosaik:1
   # Plain HTTP reaches only this Compose network and the host's loopback interface.
   command: [mosaik, serve, shop, "map:stock", "map:sent", "queue:receipts", --http, "[::]:8080", --insecure]
+  # Without this, the command is PID 1, and ignores SIGTERM while it starts.
+  init: true
   environment:
     MOSAIK_NETWORK: shop
     MOSAIK_SECRET_FILE: /run/secrets/mosaik
