@@ -68,7 +68,7 @@ function positiveInteger(name: string, text: string): number {
 }
 
 function casesOf({ quick, long, only, pattern, seed }: Options): Case[] {
-  const [named = ""] = only.split("#");
+  const named = only.replace(/#\d$/, "");
   const isNamed = cellNamed(named) !== undefined;
   const tier = quick ? quickCells() : long ? longCells(new SeededRandom(seed, "pairs")) : tableCells();
   const cases = (isNamed ? [named] : tier)
