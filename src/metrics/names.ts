@@ -101,12 +101,12 @@ export const METRICS = {
   groupLeadershipLost: gauge(
     "group_recent_leadership_losses",
     "group, reason",
-    "Leaderships that this member lost in the last five minutes. The reason is blocked (its event loop), cut-off or unknown.",
+    "Leadership lost in the last five minutes: blocked, cut-off or unknown.",
   ),
   groupReconnections: gauge(
     "group_recent_reconnections",
     "group",
-    "How often a connection to a member broke and came back in the last five minutes. Restarts do not count.",
+    "Member connections that broke and came back in the last five minutes.",
   ),
   groupCommitIndex: gauge("group_commit_index", "group", "Last log entry that this member knows to be committed."),
   groupAppliedIndex: gauge("group_applied_index", "group", "Last log entry that this member has applied."),
@@ -123,7 +123,7 @@ export const METRICS = {
   groupCallsFailed: counter(
     "group_calls_failed_total",
     "group, code",
-    "Those calls that failed, by error code. A `Rejection`, an abort, or an error that the caller causes is not a failure.",
+    "Calls that failed, but not by a `Rejection`, an abort or their caller's mistake.",
   ),
   groupSlowestCall: gauge(
     "group_slowest_call_seconds",
@@ -134,7 +134,7 @@ export const METRICS = {
   groupCommandsFailed: counter(
     "group_commands_failed_total",
     "group, code",
-    "Failed commands of this node, including rejections and retries, by error code or `aborted`.",
+    "Failed commands of this node, by error code or `aborted`.",
   ),
   groupCommandSeconds: histogram(
     "group_command_seconds",
