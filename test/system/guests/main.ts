@@ -1,9 +1,10 @@
 /**
  * Runs the shipped files and the manual's commands in a QEMU guest. Needs root, and Debian on x86-64.
  *
- *     npm run test:guests -- PART [--files VERSION]
+ *     npm run test:guests -- PART [--files VERSION] [--only PATTERN]
  *
  * `--files` takes the package, the examples and the manual from a release, to show that a check finds a fault of that release.
+ * `--only` runs the checks whose names match, and the steps that all others need.
  * Exit codes: 0 passed; 1 failed; 2 wrong usage, or a tool or release is not available.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -16,11 +17,13 @@ import { MissingPeer } from "../../../bench/harness.ts";
 import { MissingRelease } from "../../compat/builds/releases.ts";
 import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findGuestTools } from "../tools/programs.ts";
+import { compose } from "./compose.ts";
 import { HOST_ADDRESS } from "./images.ts";
 import type { Part, Trial } from "./part.ts";
 import { writeProject } from "./shipped.ts";
+import { systemd } from "./systemd.ts";
 
-const PARTS: Readonly<Record<string, Part>> = {};
+const PARTS: Readonly<Record<string, Part>> = { compose, systemd };
 
 /** The kernel ends every process in the PID namespace when this one ends, even after `kill -9`, and that removes the other namespaces. */
 const ISOLATE = "--pdeathsig KILL unshare --net --pid --mount-proc --kill-child".split(" ");
@@ -33,12 +36,12 @@ link set tap0 up
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   // `--inside FOLDER` is how this program calls itself in the namespaces.
-  options: { files: { type: "string" }, inside: { type: "string" } },
+  options: { files: { type: "string" }, only: { type: "string" }, inside: { type: "string" } },
 });
 const [name = ""] = positionals;
 const part = PARTS[name];
 if (part === undefined || positionals.length > 1) {
-  console.error(`usage: npm run test:guests -- ${Object.keys(PARTS).join("|")} [--files VERSION]`);
+  console.error(`usage: npm run test:guests -- ${Object.keys(PARTS).join("|")} [--files VERSION] [--only PATTERN]`);
   process.exit(2);
 }
 process.exit(await (values.inside === undefined ? prepareAndIsolate(part) : runInside(part, values.inside)));
@@ -84,7 +87,9 @@ async function runInside({ run }: Part, folder: string): Promise<number> {
     failures++;
     console.error(error instanceof Error ? error.stack : error);
   };
-  const check: Trial["check"] = (title, step) => must(title, step).catch(fail);
+  const check: Trial["check"] = async (title, step) => {
+    if (new RegExp(values.only ?? "").test(title)) await must(title, step).catch(fail);
+  };
   await run({ folder, project: join(folder, "kit", "project"), check, must }).catch(fail);
   return failures === 0 ? 0 : 1;
 }
