@@ -15,7 +15,7 @@ export interface Bounds {
 export const QUICK_SEED = 1;
 
 /** After a change of leader, the outbox's delivery takes up to a second to resume. */
-const UNHARMED: Bounds = { waitMs: 500, lanes: { timerJob: 1_000 } };
+const UNHARMED: Bounds = { waitMs: 500, lanes: { timerJob: 1_000, outcome: 1_000 } };
 /** A caller gives up on an unresponsive server after 8 s. */
 const RPC_MS = 9_000;
 const ELECTION: Bounds = { waitMs: 2_600, lanes: { whileLeader: 3_500, rpc: RPC_MS }, mayFail: ["whileLeader"] };
@@ -25,12 +25,12 @@ const TRANSFER: Bounds = { ...UNHARMED, mayFail: ["whileLeader"] };
 export const QUICK_CASES: Readonly<Record<string, Bounds>> = {
   "three/none#0": UNHARMED,
   "three/all.rollingRestart#0": { ...TRANSFER, mayFail: ["whileLeader", "topic"] },
-  "three/leader.crash#0": { ...TRANSFER, lanes: { timerJob: 1_500, whileLeader: 1_500 } },
+  "three/leader.crash#0": { ...TRANSFER, lanes: { timerJob: 1_500, outcome: 1_500, whileLeader: 1_500 } },
   "three/leader.freeze#0": ELECTION,
   // The reluctant voter writes back to back, so a commit does not need the other follower.
   "reluctant/leader.freeze#2": ELECTION,
   "three/follower.freeze#0": { ...UNHARMED, lanes: { rpc: RPC_MS } },
-  "three/leader.fullDisk#0": { ...TRANSFER, lanes: { timerJob: 1_000, "command@hit": 500, "map@hit": 500 } },
+  "three/leader.fullDisk#0": { ...TRANSFER, lanes: { ...UNHARMED.lanes, "command@hit": 500, "map@hit": 500 } },
   "three/leader.slowDisk#0": TRANSFER,
   "three/all.forgottenConnections#0": {
     waitMs: 5_000,

@@ -59,10 +59,8 @@ export function isHarmless({ lanes }: Run): boolean {
 }
 
 function measuresOf(old: Run, current: Run): (readonly [LaneName, Measure])[] {
-  return (Object.entries(current.lanes) as [LaneName, LaneResult][]).flatMap(([lane, { done, waitMs }]) => {
-    const { done: oldDone = 0, waitMs: oldWaitMs = 0 } = old.lanes[lane] ?? {};
-    // If the longest wait has clearly shrunk, a higher median only shows that the waits are spread more evenly.
-    const hasMedian = Math.min(done, oldDone) >= MEDIAN_CALLS_MIN && oldWaitMs < CLEARLY_ABOVE.waitMs(waitMs);
+  return (Object.entries(current.lanes) as [LaneName, LaneResult][]).flatMap(([lane, { done }]) => {
+    const hasMedian = Math.min(done, old.lanes[lane]?.done ?? 0) >= MEDIAN_CALLS_MIN;
     const measures: readonly Measure[] = hasMedian ? ["waitMs", "medianMs", "failed"] : ["waitMs", "failed"];
     return measures.map((measure) => [lane, measure] as const);
   });

@@ -76,7 +76,11 @@ function machineOf(deployment: Deployment, member: string, { Emitted, Reported, 
       },
       timer: (_, id: string) => probe.end("timer", id),
       timerJob: (_, id: string, context) => mosaik.emit(context, Emitted, id),
-      order: (_, id: string, context) => mosaik.emit(context, Reported, id),
+      order(_, id: string, context) {
+        // Measured from the job's start, a build that starts no job during a trouble would seem the fastest.
+        probe.expect("outcome", id);
+        mosaik.emit(context, Reported, id);
+      },
       outcome: (_, id: string) => probe.end("outcome", id),
       toSide: (_, value: string, context) => mosaik.emit(context, Side, value),
       toUnserved: (_, value: string, context) => mosaik.emit(context, Unserved, value.padEnd(KiB)),
@@ -109,7 +113,7 @@ export async function startApp(deployment: Deployment, name: string, network: Ne
   const serve = (queue: typeof Side, handler: (value: string) => void): unknown =>
     data.collection(queue).work(({ value }) => handler(value), { concurrency: 8 });
   serve(Emitted, (id) => probe.end("timerJob", id));
-  serve(Reported, (id) => probe.expect("outcome", id));
+  serve(Reported, () => {});
   serve(Mails, (id) => probe.end("queueA", id));
   serve(Hooks, (id) => probe.end("queueB", id));
   serve(Side, (value) => {
