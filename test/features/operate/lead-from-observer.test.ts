@@ -55,6 +55,7 @@ async function leadFrom(
       raftNode,
       connections,
       leaveProtocol,
+      health: { resemblanceTo: () => undefined },
       status: () => statusOf({ canVote: !isObserver }),
       get leader() {
         return raftNode.leader;
