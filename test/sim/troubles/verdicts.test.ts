@@ -43,12 +43,12 @@ test("a regression that shows in every other run is confirmed", async () => {
   deepEqual((await compare([runOf(1_200)], [runOf(4_000), runOf(1_200)])).worse, ["map waitMs"]);
 });
 
-test("a higher median counts, unless the longest wait is clearly shorter", async () => {
+test("a higher median counts, even if the longest wait is shorter", async () => {
   const of = (medianMs: number, waitMs: number): Run[] => [
     { ...EMPTY, lanes: { map: { done: 20, failed: 0, codes: [], waitMs, medianMs } } },
   ];
   deepEqual((await compare(of(20, 6_000), of(1_300, 6_000))).worse, ["map medianMs"]);
-  deepEqual((await compare(of(20, 6_000), of(1_300, 3_000))).worse, []);
+  deepEqual((await compare(of(20, 6_000), of(1_300, 3_000))).worse, ["map medianMs"]);
 });
 
 test("a rare slow run, and one that both builds have, are dismissed", async () => {
