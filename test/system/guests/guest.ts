@@ -34,6 +34,7 @@ export async function startQemu(
 export interface GuestOptions {
   /** The guest's clock counts instructions while it is busy, so that the shipped timeouts hold however slow the host is. */
   readonly countsInstructions: boolean;
+  readonly memoryMiB?: number;
 }
 
 /** Debian with systemd, on a disk that starts as a copy of the cached image. */
@@ -47,13 +48,13 @@ export class Guest {
   }
 
   /** @param folder - its `kit/` becomes the guest's read-only `/kit`. The disks and `console.log` are written next to that */
-  static async start(folder: string, { countsInstructions }: GuestOptions): Promise<Guest> {
+  static async start(folder: string, { countsInstructions, memoryMiB = 4096 }: GuestOptions): Promise<Guest> {
     const image = await systemImage();
     const [disk, kit] = [join(folder, "root.qcow2"), join(folder, "kit.img")];
     execFileSync("qemu-img", ["create", "-q", "-f", "qcow2", "-F", "raw", "-b", join(image, "root.img"), disk]);
     execFileSync("mke2fs", ["-q", "-t", "ext4", "-O", "^has_journal", "-d", join(folder, "kit"), kit, "4G"]);
     const qemu = await startQemu([
-      ...["-m", "4096", "-serial", `file:${join(folder, "console.log")}`],
+      ...["-m", `${memoryMiB}`, "-serial", `file:${join(folder, "console.log")}`],
       ...["-drive", `file=${disk},if=virtio,cache=unsafe`, "-drive", `file=${kit},if=virtio,format=raw,readonly=on`],
       ...(countsInstructions ? ["-icount", "shift=0,sleep=on"] : []),
     ]);

@@ -19,12 +19,13 @@ import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 import { findGuestTools } from "../tools/programs.ts";
 import { compose } from "./compose.ts";
 import { HOST_ADDRESS } from "./images.ts";
+import { kubernetes } from "./kubernetes.ts";
 import type { Part, Trial } from "./part.ts";
 import { power } from "./power.ts";
 import { writeProject } from "./shipped.ts";
 import { systemd } from "./systemd.ts";
 
-const PARTS: Readonly<Record<string, Part>> = { compose, power, systemd };
+const PARTS: Readonly<Record<string, Part>> = { compose, kubernetes, power, systemd };
 
 /** The kernel ends every process in the PID namespace when this one ends, even after `kill -9`, and that removes the other namespaces. */
 const ISOLATE = "--pdeathsig KILL unshare --net --pid --mount-proc --kill-child".split(" ");
