@@ -1,5 +1,5 @@
 // The shipped units under a real systemd. host-1 is the guest, and host-2 and host-3 are plain processes next to it.
-import { equal, match } from "node:assert/strict";
+import { doesNotMatch, equal, match } from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -68,7 +68,14 @@ async function installAndUpgrade({ folder, project, check, must }: Trial, hosts:
   });
 }
 
-async function operate({ check }: Trial, hosts: Hosts): Promise<void> {
+async function operate({ project, check }: Trial, hosts: Hosts): Promise<void> {
+  await check("the manual's commands reach the service", async () => {
+    // The guest's clock falls behind while it is busy, so `mosaik status` may report that, and exit with 1.
+    const printed = await hosts.run(`set +e\n${commandsOf(project, "operating/deploy.md", "mosaik status")}`);
+    match(printed, /3 of 3 nodes answered.*^visits +\S+ +3 of 3 /ms);
+    doesNotMatch(printed, /\[(?!clock\])[a-z-]+\]$/m);
+    await hosts.run("test -s /var/tmp/today/manifest.json");
+  });
   await check("only root can read the secret and backup.env", async () => {
     equal(await hosts.run("stat --format '%U %a' /etc/orders/{secret,backup.env}"), "root 600\nroot 600");
   });
