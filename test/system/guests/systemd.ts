@@ -132,7 +132,9 @@ async function restore({ project, check }: Trial, hosts: Hosts): Promise<void> {
     await hosts.untilBackupRuns();
     await client.write(HOST_1);
     await guest.run(`systemctl stop orders ${BACKUP}`);
-    match(await guest.run(`journalctl --unit ${BACKUP} --lines 8`), LAST_BACKUP);
+    // A small backup could also finish while the service shuts down, so the order counts.
+    const log = await guest.run(`journalctl --unit orders --unit ${BACKUP} --lines 12`);
+    match(log, new RegExp(`${LAST_BACKUP.source}.*Stopping orders\\.service`, "s"));
   });
   await hosts.stopOthers();
   await check("one process on a new host has every acknowledged write", async () => {
