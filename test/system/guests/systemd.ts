@@ -131,7 +131,7 @@ async function restore({ project, check }: Trial, hosts: Hosts): Promise<void> {
   await check("stopping both units takes the last backup", async () => {
     await hosts.untilBackupRuns();
     await client.write(HOST_1);
-    await guest.run(`systemctl stop orders ${BACKUP}`);
+    await guest.run(`systemctl stop orders; systemctl stop ${BACKUP}`);
     // A small backup could also finish while the service shuts down, so the order counts.
     const log = await guest.run(`journalctl --unit orders --unit ${BACKUP} --lines 12`);
     match(log, new RegExp(`${LAST_BACKUP.source}.*Stopping orders\\.service`, "s"));
