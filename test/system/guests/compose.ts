@@ -103,6 +103,9 @@ async function replicas({ project, check, must }: Trial, files: Project): Promis
     await verifyAndWrite(3);
   });
   await check("replicas: all stop gracefully", () => files.stop());
+  await check("replicas: SIGTERM ends one that starts", () =>
+    files.stopWhileStarting("$(docker compose ps -aq | tail -1)"),
+  );
   await files.remove();
 }
 

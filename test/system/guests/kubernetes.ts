@@ -41,6 +41,8 @@ export const kubernetes: Part = {
     await backups(stage);
     await oneProcess(stage);
     await deployment({ ...stage, client: new RecordingClient() });
+    await autoscaled({ ...stage, client: new RecordingClient() });
+    await servers(stage);
   },
 };
 
@@ -141,6 +143,37 @@ async function deployment(stage: Stage): Promise<void> {
       "kubectl rollout restart deployment/visits; kubectl rollout status deployment/visits",
     ),
   );
+  await cluster.run("kubectl delete -f examples/kubernetes/visits.yaml --cascade=foreground");
+}
+
+/** The cluster has no metrics server, so the autoscaler only keeps its minimum. */
+async function autoscaled(stage: Stage): Promise<void> {
+  const { check, cluster } = stage;
+  await check("checkout.yaml forms a group", async () => {
+    await cluster.run("kubectl apply -f examples/kubernetes/checkout.yaml");
+    await verifyAndWrite(stage, "checkout", 3);
+    await cluster.run("kubectl delete -f examples/kubernetes/checkout.yaml --cascade=foreground");
+  });
+}
+
+async function servers({ check, cluster }: Stage): Promise<void> {
+  await check("three servers accept the manual's token, and keep every write through a rolling restart", async () => {
+    await cluster.run("kubectl delete secret mosaik");
+    await cluster.runManual("serve.md", "kubectl apply");
+    const token = await cluster.run("kubectl get secret mosaik --output=jsonpath={.data.token} | base64 --decode");
+    const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+    const body = JSON.stringify({ calls: [["stock", "increment", "tea"]] });
+    let count = 0;
+    const writeToEach = async (): Promise<void> => {
+      for (const address of await cluster.untilReady("shop", 3)) {
+        const reply = await fetch(`http://${address}/`, { method: "POST", headers, body });
+        match(await reply.text(), new RegExp(`"result":${++count}\\b`));
+      }
+    };
+    await writeToEach();
+    await cluster.run("kubectl rollout restart statefulset/shop; kubectl rollout status statefulset/shop");
+    await writeToEach();
+  });
 }
 
 const scaleTo = (count: number): string => `kubectl scale statefulset/orders --replicas=${count}`;

@@ -7,7 +7,8 @@ import type { Guest } from "../guest.ts";
 import { baseImage, GUEST_ADDRESS, HOST_ADDRESS, systemImage } from "../images.ts";
 import { kubernetesPrograms, POD_NETWORK, SERVICE_NETWORK } from "./control-plane.ts";
 
-const VOLUMES = Array.from({ length: 6 }, (_, number) => `volume-${number}`);
+const APPS = ["orders", "visits", "checkout", "mosaik"];
+const VOLUMES = Array.from({ length: 12 }, (_, number) => `volume-${number}`);
 
 const CONTAINERD = `version = 2
 [plugins."io.containerd.grpc.v1.cri"]
@@ -58,7 +59,7 @@ export async function addNode(kit: string): Promise<void> {
     return { Config: file, RepoTags: names.map((name) => `registry.example/${name}:1`), Layers: layers };
   };
   const manifest = [
-    describe(["orders", "visits"], ["base.tar", "app.tar"], { User: "1000:1000", Volumes: { "/data": {} } }),
+    describe(APPS, ["base.tar", "app.tar"], { User: "1000:1000", Volumes: { "/data": {} } }),
     // Like the real one, it is a pod's first process, and reaps the orphans.
     describe(["pause"], ["base.tar"], { User: "65535", Cmd: ["sh", "-c", "trap exit TERM; sleep infinity & wait"] }),
   ];
