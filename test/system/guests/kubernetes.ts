@@ -150,7 +150,8 @@ async function deployment(stage: Stage): Promise<void> {
 async function autoscaled(stage: Stage): Promise<void> {
   const { check, cluster } = stage;
   await check("checkout.yaml forms a group", async () => {
-    await cluster.run("kubectl apply -f examples/kubernetes/checkout.yaml");
+    // The guest's one CPU is too small for three of the manifest's requests.
+    await cluster.run("sed 's/cpu: 500m/cpu: 300m/' examples/kubernetes/checkout.yaml | kubectl apply -f -");
     await verifyAndWrite(stage, "checkout", 3);
     await cluster.run("kubectl delete -f examples/kubernetes/checkout.yaml --cascade=foreground");
   });
