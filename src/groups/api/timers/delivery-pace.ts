@@ -1,15 +1,18 @@
 import type { MachineOutbox, QueueBacklog } from "../../machine/outbox.ts";
 
 /**
- * The share of the outbox that timers may fill with messages for one queue. If it takes no deliveries, they get nearly
- * all of it, because later timers wait too. The rest is for the application's own commands: a full outbox would stop
- * those, and the timers as well.
+ * The share of the outbox that timers may fill for all queues that take deliveries, or for one that takes none. They get
+ * nearly all of it then, because later timers wait too. The rest is for the application's own commands: a full outbox
+ * would stop those, and the timers as well.
  */
 const SHARE = { flowing: 3 / 4, stalled: 31 / 32 } as const;
-const STALLED_AFTER_MS = 1_250;
+/** A queue may always have this part of the free space, so that slow ones do not stop it. */
+const OWN_SHARE = 1 / 8;
+/** A full queue with workers takes a delivery only when a job ends, so a pause proves less. */
+const STALLED_AFTER_MS = { withoutWorkers: 1_250, withWorkers: 10_000 } as const;
 /** A round takes at most this part of the free space, because its timers may emit more than earlier ones did. */
 const ROUND_SHARE = 1 / 4;
-/** Beyond the larger share, timers get only this part of the deliveries, because commands may emit to the queue too. */
+/** Beyond their share, timers get only this part of the deliveries, because commands may emit to the queue too. */
 const CROWDED_SHARE = 1 / 4;
 
 /** The part of a round's space in the outbox that one timer of this command takes. A round has 1. */
@@ -29,8 +32,8 @@ interface QueuePace {
 }
 
 /**
- * Keeps a burst of timers from filling the outbox, which would fail the application's own commands. Once a queue has
- * used its share, each round waits until that queue has taken as many bytes as the last round emitted to it.
+ * Keeps a burst of timers from filling the outbox, which would fail the application's own commands. Once timers have
+ * used their share, each round waits until deliveries have made room, or have made up for the last round.
  */
 export class DeliveryPace {
   readonly #bytesMax: number;
@@ -42,17 +45,17 @@ export class DeliveryPace {
 
   /** Undefined while the next round must wait. */
   costs(outbox: Outbox, nowMs: number): CostOf | undefined {
-    const limits: { readonly pace: QueuePace; readonly roomBytes: number }[] = [];
+    const paces = outbox.backlogs.map((backlog) => this.#paceOf(backlog));
+    const flowing = paces.filter((pace) => !isStalled(pace, nowMs) && isFedByTimers(pace));
+    const flowingBytes = flowing.reduce((sum, { backlog }) => sum + backlog.bytes, 0);
     const freeBytes = this.#bytesMax - outbox.bytes;
-    for (const backlog of outbox.backlogs) {
-      const pace = this.#paceOf(backlog);
-      const idleMs = idleMsOf(pace, nowMs);
-      if (pace.bytesPerTimer.size === 0) continue;
-      const share = idleMs < STALLED_AFTER_MS ? SHARE.flowing : SHARE.stalled;
+    const limits: { readonly pace: QueuePace; readonly roomBytes: number }[] = [];
+    for (const pace of paces.filter(isFedByTimers)) {
+      const { bytes } = pace.backlog;
+      const [share, usedBytes] = flowing.includes(pace) ? [SHARE.flowing, flowingBytes] : [SHARE.stalled, bytes];
       // It is a share of what the other queues leave, so that their backlogs do not slow this one.
-      const spaceBytes = freeBytes + backlog.bytes;
-      const roomBytes = share * spaceBytes - backlog.bytes;
-      if (roomBytes <= 0 && isAhead(pace, backlog.bytes > SHARE.stalled * spaceBytes)) return undefined;
+      const roomBytes = Math.max(share * (freeBytes + usedBytes) - usedBytes, OWN_SHARE * freeBytes - bytes);
+      if (roomBytes <= 0 && isAhead(pace)) return undefined;
       limits.push({ pace, roomBytes: Math.max(1, Math.min(roomBytes, ROUND_SHARE * freeBytes)) });
     }
     return (command) =>
@@ -61,7 +64,7 @@ export class DeliveryPace {
 
   /** True if timers emit, and the outbox is over half full, so that deliveries probably decide how fast they fire. */
   isLimiting({ bytes }: Outbox): boolean {
-    return bytes > this.#bytesMax / 2 && [...this.#queues.values()].some((pace) => pace.bytesPerTimer.size > 0);
+    return bytes > this.#bytesMax / 2 && [...this.#queues.values()].some(isFedByTimers);
   }
 
   /**
@@ -90,18 +93,23 @@ export class DeliveryPace {
   }
 }
 
-/** True until the queue's deliveries have made up for the last round. */
-function isAhead({ backlog, lastRound }: QueuePace, isCrowded: boolean): boolean {
-  if (lastRound === undefined) return false;
-  return (backlog.deliveredBytes - lastRound.deliveredBytes) * (isCrowded ? CROWDED_SHARE : 1) < lastRound.emittedBytes;
+function isFedByTimers({ bytesPerTimer }: QueuePace): boolean {
+  return bytesPerTimer.size > 0;
 }
 
-/** Records a queue's progress, and returns how long its messages have waited without any. */
-function idleMsOf(pace: QueuePace, nowMs: number): number {
-  const { bytes, deliveredBytes } = pace.backlog;
+/** True until the queue's deliveries have made up for the last round. */
+function isAhead({ backlog, lastRound }: QueuePace): boolean {
+  if (lastRound === undefined) return false;
+  return (backlog.deliveredBytes - lastRound.deliveredBytes) * CROWDED_SHARE < lastRound.emittedBytes;
+}
+
+/** Records a queue's progress, and returns true if its messages have waited too long without any. */
+function isStalled(pace: QueuePace, nowMs: number): boolean {
+  const { bytes, deliveredBytes, hasWorkers } = pace.backlog;
   if (bytes === 0) pace.progress = undefined;
   else if (pace.progress?.bytes !== deliveredBytes) pace.progress = { bytes: deliveredBytes, atMs: nowMs };
-  return nowMs - (pace.progress?.atMs ?? nowMs);
+  const idleMs = nowMs - (pace.progress?.atMs ?? nowMs);
+  return idleMs >= (hasWorkers ? STALLED_AFTER_MS.withWorkers : STALLED_AFTER_MS.withoutWorkers);
 }
 
 /** Spreads a round's error over its commands. An estimate falls slowly, because a round may miss the timers that emit. */

@@ -17,10 +17,11 @@ import { serviceOf } from "../outbox-kit.ts";
 /** With its overhead, each message takes about a thousandth of the outbox. */
 const [VALUE, OUTBOX_BYTES_MAX] = ["x".repeat(740), 1_000_000];
 const Mails = defineQueue<string>("mails", { maxBytes: 65_536, keepDoneMs: 0 });
+const Letters = defineQueue<string>("letters", { maxBytes: 65_536, keepDoneMs: 0 });
 const Payments = defineQueue<string>("payments", { keepDoneMs: 0 });
 
 const Orders = defineMachine("orders", {
-  emits: [Mails, Payments],
+  emits: [Mails, Letters, Payments],
   maxOutboxBytes: OUTBOX_BYTES_MAX,
   onTimer: (id) => (id.startsWith("expire") ? { expire: id } : { fire: id }),
   state: () => ({ fired: [] as string[], lateMs: 0 }),
@@ -37,6 +38,7 @@ const Orders = defineMachine("orders", {
       state.fired.push(id);
       state.lateMs = Math.max(state.lateMs, context.timeMs - Number(atMs));
       const value = id.startsWith("remind-at-length") ? VALUE.repeat(3) : VALUE;
+      if (id.startsWith("remind-by-letter")) emit(context, Letters, value);
       if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, value);
     },
   },
@@ -97,6 +99,60 @@ scenario("the backlog of one queue does not slow a burst of timers for a differe
   await expectOnTime(orders, [...reminders, ...renewals]);
 });
 
+scenario("a queue that has used up the share of timers does not slow those for a different one", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  deliverJobs(orders, jobs, Mails);
+  const worker = jobs.collection(Mails).work(() => nodes.sleep(300));
+  await orders.execute({ set: ["remind"] });
+  await nodes.sleep(1_000);
+  await orders.executeMany(Array.from({ length: 850 }, () => ({ mail: null })));
+  const ids = idsOf("renew", 1_000);
+  await orders.execute({ set: ids });
+  await nodes.sleep(3_000);
+  await expectOnTime(orders, ["remind", ...ids]);
+  await worker.close();
+});
+
+for (const jobMs of [2_000, 8_000])
+  scenario(`timers keep to their share while a worker takes ${jobMs} ms for each job`, async (nodes) => {
+    const { orders, jobs } = await start(nodes);
+    deliverJobs(orders, jobs, Mails);
+    const worker = jobs.collection(Mails).work(() => nodes.sleep(jobMs), { concurrency: 4 });
+    await orders.execute({ set: idsOf("remind", 1_500) });
+    await nodes.sleep(30_000);
+    const count = await dropMessages(orders, Mails);
+    ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
+    await worker.close();
+  });
+
+for (const how of ["has lost its worker", "is paused"])
+  scenario(`a full queue that ${how} delays no timer by two seconds`, async (nodes) => {
+    const { orders, jobs } = await start(nodes);
+    deliverJobs(orders, jobs, Mails);
+    const worker = jobs.collection(Mails).work(() => {});
+    await orders.execute({ mail: null });
+    await nodes.sleep(1_000);
+    await (how === "is paused" ? jobs.collection(Mails).pause() : worker.close());
+    const ids = [...idsOf("remind", 950), "timeout"];
+    await orders.execute({ set: ids });
+    await nodes.sleep(3_000);
+    await expectOnTime(orders, ids);
+    await worker.close();
+  });
+
+scenario("timers that emit to two slow queues have one share for both", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  const workers = [Mails, Letters].map((queue) => {
+    deliverJobs(orders, jobs, queue);
+    return jobs.collection(queue).work(() => nodes.sleep(100));
+  });
+  await orders.execute({ set: idsOf("remind-by-letter", 1_500) });
+  await nodes.sleep(10_000);
+  const [mails, letters] = await Promise.all([dropMessages(orders, Mails), dropMessages(orders, Letters)]);
+  ok(Math.abs(mails + letters - 750) < 10, `${mails} mails and ${letters} letters were waiting`);
+  await Promise.all(workers.map((worker) => worker.close()));
+});
+
 scenario("timers that emit nothing do not let the next ones that emit exceed their share", async (nodes) => {
   const { orders } = await start(nodes);
   await orders.execute({ set: [...idsOf("remind", 700), ...idsOf("expire", 1_850), ...idsOf("reminder", 300)] });
@@ -138,6 +194,8 @@ scenario("a burst of timers leaves room for commands that emit to the same slow 
   for (let left = 60; left > 0; left--)
     await Promise.all([doesNotReject(orders.execute({ mail: null })), nodes.sleep(3_000)]);
   ok((await firedOn(orders)).length > firedCount + 10, "the timers have stopped");
+  const count = await dropMessages(orders, Mails);
+  ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
   await worker.close();
 });
 
