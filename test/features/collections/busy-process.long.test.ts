@@ -1,4 +1,4 @@
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../../src/collections/index.ts";
 import { LIMITS } from "../../../src/env/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
@@ -42,6 +42,6 @@ scenario("releases use the reserve when they outnumber the room that writes leav
   const releases = leases.map((lease) => lease.release());
   await Promise.all(writes);
   // A release that had waited for room would be sent only now, and take another round trip.
-  await nodes.within(100, Promise.all(releases), "the releases");
+  await doesNotReject(nodes.within(100, Promise.all(releases), "the releases"));
   equal(keys.flatMap((key) => orders.holders(key)).length, 0);
 });
