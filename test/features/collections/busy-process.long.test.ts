@@ -37,10 +37,13 @@ scenario("releases use the reserve when they outnumber the room that writes leav
   const [orders, workers] = [leader.collection(Orders), leader.collection(Workers)];
   const keys = Array.from({ length: LIMITS.windowEntriesMax - WRITES_IN_FLIGHT_MAX + 10 }, (_, at) => `order ${at}`);
   const leases = await Promise.all(keys.map((key) => orders.acquire(key)));
-  nodes.slownessUs = 400_000;
-  const writes = Array.from({ length: WRITES_IN_FLIGHT_MAX }, () => workers.set("busy", ""));
+  nodes.slownessUs = 100_000;
+  const flood = () => Promise.all(Array.from({ length: WRITES_IN_FLIGHT_MAX }, () => workers.set("busy", "")));
+  // This widens the links' windows, which could otherwise end between the writes and the releases.
+  await flood();
+  const writes = flood();
   const releases = leases.map((lease) => lease.release());
-  await Promise.all(writes);
+  await writes;
   // A release that had waited for room would be sent only now, and take another round trip.
   await doesNotReject(nodes.within(100, Promise.all(releases), "the releases"));
   equal(keys.flatMap((key) => orders.holders(key)).length, 0);
