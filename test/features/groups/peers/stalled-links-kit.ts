@@ -86,16 +86,20 @@ export async function keepsConnections({ sim, dials }: Cluster, trouble: () => P
   return dials.length - count;
 }
 
-/** Holds the data on the connections between `ada` and `bob`, until this many new ones have been dialed. */
+/** Holds the data on the connections between `ada` and `bob`, until one of them has dialed this many new ones. */
 export function answerAtDial(cluster: Cluster, count: number): Promise<void> {
   const addresses = cluster.members.slice(0, 2).map(({ node }) => node.address);
   const ends = cluster.dials
     .filter((end) => !end.isOver && addresses.includes(end.localAddress) && addresses.includes(end.remoteAddress))
     .flatMap((end) => [end, end.peer]);
   for (const end of ends) end.pause();
-  const total = cluster.dials.length + count;
+  const oldCount = cluster.dials.length;
+  // Each side starts with its own trial.
+  const dialsOf = (address: string): number =>
+    cluster.dials.slice(oldCount).filter((end) => end.localAddress === address).length;
+  const hasDialed = (): boolean => addresses.some((address) => dialsOf(address) >= count);
   cluster.onDial = () => {
-    if (cluster.dials.length === total) for (const end of ends) end.resume();
+    if (hasDialed()) for (const end of ends) end.resume();
   };
-  return cluster.sim.until(() => cluster.dials.length >= total, { withinMs: 6_000 });
+  return cluster.sim.until(hasDialed, { withinMs: 6_000 });
 }
