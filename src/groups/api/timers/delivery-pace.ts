@@ -1,9 +1,9 @@
 import type { MachineOutbox, QueueBacklog } from "../../machine/outbox.ts";
 
 /**
- * The share of the outbox that timers may fill for all queues that take deliveries, or for one that takes none. They get
- * nearly all of it then, because later timers wait too. The rest is for the application's own commands: a full outbox
- * would stop those, and the timers as well.
+ * How far timers may fill the outbox, counting all queues that take deliveries, or only their own if it takes none. In
+ * that case they get nearly all of it, because later timers wait too. The rest is for the application's own commands: a
+ * full outbox would stop those, and the timers as well.
  */
 const SHARE = { flowing: 3 / 4, stalled: 31 / 32 } as const;
 /** A queue may always have this part of the free space, so that slow ones do not stop it. */
@@ -12,7 +12,7 @@ const OWN_SHARE = 1 / 8;
 const STALLED_AFTER_MS = { withoutWorkers: 1_250, withWorkers: 10_000 } as const;
 /** A round takes at most this part of the free space, because its timers may emit more than earlier ones did. */
 const ROUND_SHARE = 1 / 4;
-/** Beyond their share, timers get only this part of the deliveries, because commands may emit to the queue too. */
+/** Beyond their share, timers get the deliveries that commands leave to them, but at least this part. */
 const CROWDED_SHARE = 1 / 4;
 
 /** The part of a round's space in the outbox that one timer of this command takes. A round has 1. */
@@ -25,8 +25,8 @@ interface QueuePace {
   backlog: QueueBacklog;
   /** What a timer emits on average, for each command that emits to this queue. */
   readonly bytesPerTimer: Map<string, number>;
-  /** What the last round emitted, and the value of `deliveredBytes` at its start. */
-  lastRound: { readonly emittedBytes: number; readonly deliveredBytes: number } | undefined;
+  /** What the last round emitted, and the backlog's counts at its start. */
+  lastRound: { readonly emittedBytes: number; readonly bytes: number; readonly deliveredBytes: number } | undefined;
   /** When `deliveredBytes` last changed, or messages started to wait. */
   progress: { readonly bytes: number; readonly atMs: number } | undefined;
 }
@@ -46,14 +46,14 @@ export class DeliveryPace {
   /** Undefined while the next round must wait. */
   costs(outbox: Outbox, nowMs: number): CostOf | undefined {
     const paces = outbox.backlogs.map((backlog) => this.#paceOf(backlog));
-    const flowing = paces.filter((pace) => !isStalled(pace, nowMs) && isFedByTimers(pace));
+    const flowing = paces.filter((pace) => !isStalled(pace, nowMs));
     const flowingBytes = flowing.reduce((sum, { backlog }) => sum + backlog.bytes, 0);
     const freeBytes = this.#bytesMax - outbox.bytes;
     const limits: { readonly pace: QueuePace; readonly roomBytes: number }[] = [];
     for (const pace of paces.filter(isFedByTimers)) {
       const { bytes } = pace.backlog;
       const [share, usedBytes] = flowing.includes(pace) ? [SHARE.flowing, flowingBytes] : [SHARE.stalled, bytes];
-      // It is a share of what the other queues leave, so that their backlogs do not slow this one.
+      // It is a share of what the other queues leave, so that a dead one does not slow this one.
       const roomBytes = Math.max(share * (freeBytes + usedBytes) - usedBytes, OWN_SHARE * freeBytes - bytes);
       if (roomBytes <= 0 && isAhead(pace)) return undefined;
       limits.push({ pace, roomBytes: Math.max(1, Math.min(roomBytes, ROUND_SHARE * freeBytes)) });
@@ -74,11 +74,11 @@ export class DeliveryPace {
   startRound({ backlogs }: Outbox, commands: readonly string[]): () => void {
     const before = backlogs.map((backlog) => ({ ...backlog, backlog }));
     return () => {
-      for (const { backlog, firedBytes, deliveredBytes } of before) {
+      for (const { backlog, bytes, firedBytes, deliveredBytes } of before) {
         const pace = this.#paceOf(backlog);
         const emittedBytes = backlog.firedBytes - firedBytes;
         correctEstimates(pace.bytesPerTimer, commands, emittedBytes);
-        pace.lastRound = { emittedBytes, deliveredBytes };
+        pace.lastRound = { emittedBytes, bytes, deliveredBytes };
       }
     };
   }
@@ -99,13 +99,14 @@ function isFedByTimers({ bytesPerTimer }: QueuePace): boolean {
 
 /** True until the queue's deliveries have made up for the last round. */
 function isAhead({ backlog, lastRound }: QueuePace): boolean {
-  if (lastRound === undefined) return false;
+  if (lastRound === undefined || backlog.bytes <= lastRound.bytes) return false;
   return (backlog.deliveredBytes - lastRound.deliveredBytes) * CROWDED_SHARE < lastRound.emittedBytes;
 }
 
 /** Records a queue's progress, and returns true if its messages have waited too long without any. */
 function isStalled(pace: QueuePace, nowMs: number): boolean {
-  const { bytes, deliveredBytes, hasWorkers } = pace.backlog;
+  // If only other members deliver, the queue may have workers.
+  const { bytes, deliveredBytes, hasWorkers = deliveredBytes > 0 } = pace.backlog;
   if (bytes === 0) pace.progress = undefined;
   else if (pace.progress?.bytes !== deliveredBytes) pace.progress = { bytes: deliveredBytes, atMs: nowMs };
   const idleMs = nowMs - (pace.progress?.atMs ?? nowMs);

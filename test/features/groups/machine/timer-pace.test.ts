@@ -39,7 +39,8 @@ const Orders = defineMachine("orders", {
       state.lateMs = Math.max(state.lateMs, context.timeMs - Number(atMs));
       const value = id.startsWith("remind-at-length") ? VALUE.repeat(3) : VALUE;
       if (id.startsWith("remind-by-letter")) emit(context, Letters, value);
-      if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, value);
+      if (id.startsWith("post")) emit(context, Letters, value);
+      else if (!id.startsWith("timeout")) emit(context, id.startsWith("remind") ? Mails : Payments, value);
     },
   },
   queries: { fired: ({ fired }) => fired, lateMs: ({ lateMs }) => lateMs },
@@ -153,6 +154,41 @@ scenario("timers that emit to two slow queues have one share for both", async (n
   await Promise.all(workers.map((worker) => worker.close()));
 });
 
+scenario("a burst of timers counts what an earlier one has left for a different queue", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  const workers = [Mails, Letters].map((queue) => {
+    deliverJobs(orders, jobs, queue);
+    return jobs.collection(queue).work(() => nodes.sleep(500));
+  });
+  await orders.execute({ set: [...idsOf("remind", 600), ...idsOf("post", 900)] });
+  await nodes.sleep(15_000);
+  const [mails, letters] = await Promise.all([dropMessages(orders, Mails), dropMessages(orders, Letters)]);
+  ok(Math.abs(mails + letters - 750) < 10, `${mails} mails and ${letters} letters were waiting`);
+  await Promise.all(workers.map((worker) => worker.close()));
+});
+
+scenario("timers may use all deliveries of a crowded queue that commands leave to them", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  deliverJobs(orders, jobs, Mails);
+  const worker = jobs.collection(Mails).work(() => nodes.sleep(500));
+  await orders.executeMany(Array.from({ length: 950 }, () => ({ mail: null })));
+  const ids = idsOf("remind", 20);
+  for (const id of ids) await Promise.all([orders.execute({ set: [id] }), nodes.sleep(1_000)]);
+  await nodes.sleep(1_000);
+  await expectOnTime(orders, ids);
+  await worker.close();
+});
+
+scenario("timers keep to their share if someone other than the leader delivers slowly", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: idsOf("remind", 2_000) });
+  await nodes.sleep(1_000);
+  await dropMessages(orders, Mails);
+  await nodes.sleep(8_000);
+  const count = await dropMessages(orders, Mails);
+  ok(Math.abs(count - 750) < 10, `${count} messages were waiting`);
+});
+
 scenario("timers that emit nothing do not let the next ones that emit exceed their share", async (nodes) => {
   const { orders } = await start(nodes);
   await orders.execute({ set: [...idsOf("remind", 700), ...idsOf("expire", 1_850), ...idsOf("reminder", 300)] });
@@ -164,9 +200,9 @@ scenario("timers that emit nothing do not let the next ones that emit exceed the
 scenario("a burst of timers leaves room for commands, even if its queue takes nothing", async (nodes) => {
   const { orders } = await start(nodes);
   await orders.execute({ set: idsOf("remind", 6_000) });
-  for (const pauseMs of [1_000, 1_000, 8_000, 1_000]) {
+  for (const pauseMs of [1_000, 1_000, 12_000, 1_000]) {
     await nodes.sleep(pauseMs);
-    await orders.execute({ pay: null });
+    await doesNotReject(orders.execute({ pay: null }));
     const count = await dropMessages(orders, Mails);
     const expected = pauseMs === 1_000 ? 750 : 970;
     ok(Math.abs(count - expected) < 10, `${count} messages were waiting after ${pauseMs} ms`);
