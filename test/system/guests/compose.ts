@@ -103,9 +103,7 @@ async function replicas({ project, check, must }: Trial, files: Project): Promis
     await verifyAndWrite(3);
   });
   await check("replicas: all stop gracefully", () => files.stop());
-  await check("replicas: SIGTERM ends one that starts", () =>
-    files.stopWhileStarting("$(docker compose ps -aq | tail -1)"),
-  );
+  await check("replicas: SIGTERM ends one that starts", () => files.stopWhileStarting("visits"));
   await files.remove();
 }
 
@@ -134,7 +132,7 @@ async function servers({ project, check, must }: Trial, files: Project): Promise
     await write();
   });
   await check("servers: all stop gracefully", () => files.stop());
-  await check("servers: SIGTERM ends one that starts", () => files.stopWhileStarting("serve-shop-1-1"));
+  await check("servers: SIGTERM ends one that starts", () => files.stopWhileStarting("shop-1"));
 }
 
 /** One Compose file, in the guest's copy of `examples/`. */
@@ -188,8 +186,15 @@ class Project {
     deepEqual(new Set(codes.split("\n")), new Set(["0"]));
   }
 
-  async stopWhileStarting(container: string): Promise<void> {
-    notEqual(await this.exitCodeAfter(`name=${container}; docker start $name; docker stop $name`, "$name"), KILLED);
+  /** An import that never finishes keeps the program from installing its handler before the signal arrives. */
+  async stopWhileStarting(service: string): Promise<void> {
+    const endlessImport = 'console.log("importing"); await new Promise(() => setInterval(() => {}, 1000))';
+    const options = `--import=data:text/javascript,${encodeURIComponent(endlessImport)}`;
+    const container = await this.run(`docker compose run --detach --env 'NODE_OPTIONS=${options}' ${service}`);
+    await this.until(`docker logs ${container} | grep importing`);
+    const exitCode = await this.exitCodeAfter(`docker stop ${container}`, container);
+    await this.run(`docker rm ${container}`);
+    notEqual(exitCode, KILLED);
   }
 
   exitCodeAfter(script: string, containers: string): Promise<string> {
