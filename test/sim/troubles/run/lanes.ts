@@ -110,14 +110,20 @@ export class Lanes {
     }
   }
 
-  /** Holds a lock throughout. Each loss counts as a failure. */
+  /** Holds a lock throughout. Each second without it counts as a failure. */
   async #hold(lane: Lane, acquire: (key: string) => Promise<{ readonly signal: AbortSignal }>): Promise<void> {
     const { name } = this.app;
+    let latest: AbortSignal | undefined;
     for (; !this.#isStopped; await this.#sleep(100)) {
       const signal = (await acquire(`${lane}/${name}`).catch(() => undefined))?.signal;
       if (signal === undefined) continue;
+      latest = signal;
       if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      if (!this.#isStopped) this.#probe.record(lane, [name], 0, "lost");
+      // Counting only the losses would favour a build that cannot take the lock again.
+      this.#spawn(async () => {
+        for (; !this.#isStopped && latest === signal; await this.#sleep(1_000))
+          this.#probe.record(lane, [name], 0, "lost");
+      });
     }
   }
 
