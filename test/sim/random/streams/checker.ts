@@ -33,6 +33,8 @@ export class ConsumerRecord {
   readonly parity: Parity | undefined;
   /** The consumer runs 0.1.0, and misses the values that this version does not read. */
   readonly isReleased: boolean;
+  /** It replaces a closed consumer, so its node may advertise it only after ten seconds. */
+  isReopened = false;
   readonly last = new Map<number, Last>();
 
   constructor(lagging: Lagging, parity: Parity | undefined, isReleased = false) {
@@ -107,7 +109,9 @@ export class StreamJudge {
     }
     const isUnread = (between: number): boolean => isReleased && oddOf(between) !== undefined;
     const unread = takenBetween(producer, last?.place ?? 0, place, isUnread);
-    if (producer.lagging === "wait" && (last?.place ?? 0) >= producer.calmFrom && missed > unread)
+    // A new producer keeps its first values only for the consumers that are advertised.
+    const wasAwaited = last !== undefined || !consumer.isReopened;
+    if (producer.lagging === "wait" && wasAwaited && (last?.place ?? 0) >= producer.calmFrom && missed > unread)
       throw new RunViolation("stream-wait-loses-nothing", `${what}, though its link lived`);
     consumer.last.set(life, { place, sequence, atUs: nowUs });
     this.#received++;

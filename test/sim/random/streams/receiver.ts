@@ -40,6 +40,7 @@ export class Receiver extends Program {
       await pauseOf(this.node, random.between(1, 1_000));
       if (this.stage.isOver || !this.isAlive) return;
       [this.record, this.#consumer] = this.#open();
+      this.record.isReopened = true;
     }
   }
 
