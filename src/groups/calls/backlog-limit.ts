@@ -10,6 +10,11 @@ const PERIOD_US = 1_000_000;
 const BUSY_WINDOWS = 3;
 /** The windows of the link that may be in flight. With the most, a single writer keeps all three links full. */
 const WINDOWS = { min: 1, first: 2, max: 4 } as const;
+/**
+ * A leader with so few peers starts with more windows, because few members can compete for its links. With fewer, its
+ * links run dry between commits, and those of several groups then all widen at once, which delays their heartbeats.
+ */
+const SMALL_GROUP = { peersMax: 2, firstWindows: 3 } as const;
 /** How long the commands in flight should take at most. A default lease lets its renewal take 8.5 s. */
 const TARGET_US = 3_000_000;
 
@@ -17,6 +22,8 @@ const TARGET_US = 3_000_000;
 export interface RouteWindows {
   readonly windowBytes?: number | undefined;
   readonly busyWindowBytes?: number | undefined;
+  /** The number of connected members, if this node leads. */
+  readonly peerCount?: number;
 }
 
 /**
@@ -32,9 +39,10 @@ export class BacklogLimit {
   #periodStartUs = Number.NEGATIVE_INFINITY;
   #appliedBytes = 0;
   #previousPeriodBytes = 0;
-  #windows: number = WINDOWS.first;
+  /** Undefined until a sample has ended. */
+  #windows: number | undefined;
   /** Times the commands that were in flight at one moment. */
-  #sample: { readonly startUs: number; leftBytes: number } | undefined;
+  #sample: { readonly startUs: number; readonly windows: number; leftBytes: number } | undefined;
 
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;
@@ -47,7 +55,7 @@ export class BacklogLimit {
     sample.leftBytes -= bytes;
     if (sample.leftBytes > 0) return;
     this.#sample = undefined;
-    const windows = (this.#windows * TARGET_US) / Math.max(1, this.#nowUs() - sample.startUs);
+    const windows = (sample.windows * TARGET_US) / Math.max(1, this.#nowUs() - sample.startUs);
     this.#windows = Math.min(WINDOWS.max, Math.max(WINDOWS.min, windows));
   }
 
@@ -55,9 +63,10 @@ export class BacklogLimit {
     // Commands that were withdrawn are never applied.
     if (bytesInFlight < (this.#sample?.leftBytes ?? 0)) this.#sample = undefined;
     if (bytesInFlight < BYTES_MIN) return false;
-    this.#sample ??= { startUs: this.#nowUs(), leftBytes: bytesInFlight };
+    const windows = this.#windows ?? firstWindowsOf(route);
+    this.#sample ??= { startUs: this.#nowUs(), windows, leftBytes: bytesInFlight };
     const busyBytes = BUSY_WINDOWS * (route.busyWindowBytes ?? 0);
-    const linkBytes = this.#windows * (route.windowBytes ?? Number.POSITIVE_INFINITY);
+    const linkBytes = windows * (route.windowBytes ?? Number.POSITIVE_INFINITY);
     if (bytesInFlight >= Math.max(linkBytes, busyBytes)) return true;
     if (bytesInFlight < FIRST_BYTES) return false;
     return bytesInFlight >= FIRST_BYTES + Math.max(this.#recentBytes(), busyBytes);
@@ -75,4 +84,8 @@ export class BacklogLimit {
     }
     return this.#previousPeriodBytes + this.#appliedBytes;
   }
+}
+
+function firstWindowsOf({ peerCount = Number.POSITIVE_INFINITY }: RouteWindows): number {
+  return peerCount <= SMALL_GROUP.peersMax ? SMALL_GROUP.firstWindows : WINDOWS.first;
 }

@@ -11,7 +11,7 @@ import type { MemberConnections } from "../peers/member-connections.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 
-type Connections = Pick<MemberConnections, "get" | "ofMember">;
+type Connections = Pick<MemberConnections, "all" | "get" | "ofMember">;
 
 /**
  * Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while
@@ -78,6 +78,9 @@ export class LeaderRoute {
       },
       get busyWindowBytes() {
         return widestOfQuorum(raftNode, connections, (link) => link.busyWindowBytes ?? 0);
+      },
+      get peerCount() {
+        return connections.all.length;
       },
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);

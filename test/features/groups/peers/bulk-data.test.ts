@@ -146,19 +146,22 @@ test("a leader whose links fail in the middle of a burst steps down", async () =
 });
 
 test("bursts in eight other groups do not end a leader's lease", async () => {
-  await simulate(async (sim) => {
-    const { ada, bob, cyd, checkLeaseHeld } = await voters(sim, { delayMs: 75, mbitPerSecond: 5 });
-    const join = ({ network }: typeof ada, leadership: "normal" | "never") =>
-      Array.from({ length: 8 }, (_, number) => network.collections.join(`import-${number}`, { leadership }));
-    const groups = join(ada, "normal");
-    for (const node of [bob, cyd]) join(node, "never");
-    await sim.sleep(15_000);
-    const keys = Array.from({ length: 10 }, (_, key) => key);
-    const options = { timeoutMs: 60_000 };
-    await Promise.all(
-      groups.flatMap((group) => keys.map((key) => group.collection(Blobs).set(key, new Uint8Array(50_000), options))),
-    );
-    await sim.sleep(2_000);
-    checkLeaseHeld();
-  }, ONCE);
+  await simulate(
+    async (sim) => {
+      const { ada, bob, cyd, checkLeaseHeld } = await voters(sim, { delayMs: 75, mbitPerSecond: 5 });
+      const join = ({ network }: typeof ada, leadership: "normal" | "never") =>
+        Array.from({ length: 8 }, (_, number) => network.collections.join(`import-${number}`, { leadership }));
+      const groups = join(ada, "normal");
+      for (const node of [bob, cyd]) join(node, "never");
+      await sim.sleep(15_000);
+      const keys = Array.from({ length: 10 }, (_, key) => key);
+      const options = { timeoutMs: 60_000 };
+      await Promise.all(
+        groups.flatMap((group) => keys.map((key) => group.collection(Blobs).set(key, new Uint8Array(50_000), options))),
+      );
+      await sim.sleep(2_000);
+      checkLeaseHeld();
+    },
+    { seeds: 4 },
+  );
 });
