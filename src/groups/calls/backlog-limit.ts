@@ -11,7 +11,7 @@ const BUSY_WINDOWS = 3;
 /** The windows of the link that may be in flight. With the most, a single writer keeps all three links full. */
 const WINDOWS = { min: 1, first: 2, max: 4 } as const;
 /**
- * A leader with so few peers starts with more windows, because few members can compete for its links. With fewer, its
+ * A leader with so few peers starts with more windows, because few members can compete for its links. With two, its
  * links run dry between commits, and those of several groups then all widen at once, which delays their heartbeats.
  */
 const SMALL_GROUP = { peersMax: 2, firstWindows: 3 } as const;
