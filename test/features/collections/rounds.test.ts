@@ -79,7 +79,8 @@ scenario("that follower shares syncs between writes that are 20 ms apart", async
     equal(await lateWrites(nodes, writer, 1), 0);
     ok((await msOf(nodes, other.group.when.reaches(writer.group.position))) < 1, "its reads stay fresh");
   }
-  ok(other.syncs < 30, `${other.syncs} syncs`);
+  // About every second write causes a sync.
+  ok(other.syncs <= 33, `${other.syncs} syncs for 60 writes`);
 });
 
 scenario("members that write in turn are not delayed by the syncs that they have postponed", async (nodes) => {
