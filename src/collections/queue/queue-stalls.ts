@@ -144,12 +144,11 @@ export function longLockWaits(state: CollectionsState, timeMs: number): readonly
   for (const locks of state.lockWaiters === 0 ? [] : state.all) {
     if (!(locks instanceof LockCollection)) continue;
     for (const { holders, waiters } of locks.all) {
-      for (const claim of waiters.values()) {
-        const since = locks.waitingSince(claim);
+      for (const { peer, askedAt, askedMs = timeMs } of waiters.values()) {
         const [holder] = holders.values();
-        if (since === undefined || holder === undefined || timeMs - since.timeMs < STALL_MS) continue;
-        const peers = { waiter: claim.peer, holder: holder.peer };
-        waits.push({ collection: locks.name, ...peers, position: since.position, waitedMs: timeMs - since.timeMs });
+        const waitedMs = timeMs - askedMs;
+        if (askedAt === undefined || holder === undefined || waitedMs < STALL_MS) continue;
+        waits.push({ collection: locks.name, waiter: peer, holder: holder.peer, position: askedAt, waitedMs });
       }
     }
   }

@@ -21,6 +21,10 @@ export interface LockClaim {
   readonly permits: number;
   /** The position of the command that granted the lock. 0: the claim waits. */
   readonly token: number;
+  /** The position of the command that made the claim wait, for monitoring. A snapshot does not keep it. */
+  readonly askedAt?: number;
+  /** The group's time at `askedAt`. */
+  readonly askedMs?: number;
 }
 
 /** One lock. Both maps are in order, of grants and of arrival. */
@@ -40,9 +44,6 @@ export type SeenLock = Readonly<Pick<Lock, "key" | "changedAt">> & {
   readonly waiters: ReadonlyMap<string, LockClaim>;
 };
 
-/** The command that made a claim wait, and the group's time then. */
-type WaitStart = Readonly<{ position: number; timeMs: number }>;
-
 /** A lock as it was at one moment, for snapshots. */
 interface LockItem extends Pick<Lock, "key" | "changedAt"> {
   readonly holders: readonly LockClaim[];
@@ -55,7 +56,6 @@ export class LockCollection implements Collection {
   readonly name: string;
   changedAt = 0;
   readonly #locks = new KeyMap<Lock>();
-  readonly #waitStarts = new WeakMap<LockClaim, WaitStart>();
 
   constructor(name: string) {
     this.name = name;
@@ -77,11 +77,6 @@ export class LockCollection implements Collection {
     let count = 0;
     for (const { waiters } of this.#locks.values()) count += waiters.size;
     return count;
-  }
-
-  /** For monitoring. It is not replicated, so it is undefined for a claim that came from a snapshot. */
-  waitingSince(waiter: LockClaim): WaitStart | undefined {
-    return this.#waitStarts.get(waiter);
   }
 
   /** The lock's holders, in order of acquisition. */
@@ -128,7 +123,6 @@ export class LockCollection implements Collection {
     store.onChange(this, { after: claim });
     store.onTimed(this.name, key, claim);
     this.#grantToWaiters(store, lock);
-    if (lock.waiters.size > 0) this.#waitStarts.set(claim, { position: store.position, timeMs: store.timeMs });
   }
 
   /**

@@ -98,7 +98,8 @@ const acquire = operationType<Acquire>({
     if (!hasRoom && locks?.isFree(store, key, permits) === false) return false;
     client.leaseMsMax = Math.max(client.leaseMsMax, leaseMs);
     const opened = store.open(name, kind) as LockCollection;
-    opened.add(store, key, { client: client.id, number, peer, leaseMs, permits, token: 0 });
+    const { position: askedAt, timeMs: askedMs } = store;
+    opened.add(store, key, { client: client.id, number, peer, leaseMs, permits, token: 0, askedAt, askedMs });
     return opened.find(key, client.id, number)?.token ?? 0;
   },
 });
