@@ -37,7 +37,8 @@ story("a node reports an unresponsive DHT, and forms no group until it responds"
   const waiting = ada.network.status().problems.find(({ code }) => code === "waiting");
   match(waiting?.message ?? "", /may already exist on another node, so this node waits for an answer from `bootstrap`/);
   dht.setAll("honest");
-  await sim.until(() => group.state === "online", { withinMs: 80_000 });
+  // The next read is up to a minute away, and a lone node in a private DHT then takes up to 46 s to settle.
+  await sim.until(() => group.state === "online", { withinMs: 60_000 + 46_000 });
   equal(problemOf(ada), "");
 });
 
