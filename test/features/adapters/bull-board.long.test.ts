@@ -31,6 +31,7 @@ async function listed(board: Board, status: string, page = 1, jobsPerPage = 10) 
 
 const idsOf = ({ jobs }: { jobs: { id: string }[] }): string[] => jobs.map(({ id }) => id);
 const jobOf = async (board: Board, id: string) => (await board.ask("GET", `queues/mails/${id}`)).body.job;
+const workersOf = async (board: Board) => (await board.ask("GET", "queues/mails/workers")).body.workers;
 const statesOf = (mails: Mails): string[] =>
   Object.entries(mails.counts)
     .flatMap(([state, count]) => (count > 0 ? [state] : []))
@@ -47,7 +48,9 @@ local("each state has a tab, and a job shows its details", async (shop) => {
   const latest = await listed(board, "latest");
   deepEqual(idsOf(latest), ["running", "waiting", "blocked", "done", "cancelled", "failed", "delayed"]);
   const counts = { active: 1, waiting: 1, "waiting-children": 1, completed: 2, failed: 1, delayed: 1 };
-  deepEqual([latest.counts, latest.hasWorkers], [{ ...counts, paused: 0, prioritized: 0 }, true]);
+  deepEqual(latest.counts, { ...counts, paused: 0, prioritized: 0 });
+  const [worker, ...others] = await workersOf(board);
+  deepEqual([worker.addr, others], ["1 of 1 running", []]);
   const [running, waiting, , done, cancelled, failed, delayed] = latest.jobs;
   deepEqual([running.name, running.data, running.progress], ["running@example.com", { to: "running@example.com" }, 40]);
   deepEqual(waiting.opts, { debounce: { id: "key:ada" }, priority: 2 });
@@ -59,15 +62,7 @@ local("each state has a tab, and a job shows its details", async (shop) => {
   match(delayed.stacktrace[0], /^Error: the mail server is down\n {4}at /);
   equal((await board.ask("GET", "queues/mails/blocked")).body.status, "waiting-children");
   equal((await board.ask("GET", "queues/mails/unknown")).status, 404);
-  const reads = [
-    "metrics",
-    "default-job-options",
-    "workers",
-    "rate-limit",
-    "job-data-schema",
-    "done/logs",
-    "done/flow",
-  ];
+  const reads = ["metrics", "default-job-options", "rate-limit", "job-data-schema", "done/logs", "done/flow"];
   for (const path of ["job-schedulers", ...reads.map((read) => `queues/mails/${read}`)])
     equal((await board.ask("GET", path)).status, 200, path);
 });
@@ -288,8 +283,8 @@ local("a page reads only its own jobs, and bulk actions reach all of a backlog",
 test("a member that is not ready says so, instead of failing the whole board", async () => {
   await using network = await Network.create("board", { listen: "127.0.0.1:0", logger: false });
   await using board = await openBoard(network.collections.join("web", { expect: 3 }).collection(MAILS));
-  const { displayName, description, jobs, hasWorkers } = await listed(board, "latest");
-  deepEqual([displayName, jobs, hasWorkers], ["mails (not ready)", [], null]);
+  const { displayName, description, jobs } = await listed(board, "latest");
+  deepEqual([displayName, jobs, await workersOf(board)], ["mails (not ready)", [], null]);
   match(description, /no copy of the queue yet/);
   equal((await board.ask("GET", "queues/mails/1")).status, 500);
 });
