@@ -1,0 +1,3 @@
+import { testExchanges } from "../exchanges.ts";
+
+testExchanges("0.12.0");

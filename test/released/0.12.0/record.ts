@@ -1,0 +1,10 @@
+// Runs inside the source of 0.12.0, started by `../record.ts`, and writes the recordings into the folder that it gets as its argument.
+import { pinnedExchanges } from "../exchanges.ts";
+import { saverInto } from "../recordings.ts";
+import { recordMessages } from "../samples.ts";
+import { CONSTANTS, SAMPLES } from "./messages.ts";
+
+const save = saverInto(process.argv[2] as string);
+
+save("messages", recordMessages(SAMPLES, CONSTANTS));
+save("gateway", pinnedExchanges());
