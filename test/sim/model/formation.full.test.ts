@@ -52,7 +52,7 @@ const safe: readonly (readonly [title: string, change: Partial<Setting>])[] = [
   ["3 of 3, two stores lost", { lossesMax: 2 }],
   ["2 of 3, stores set aside again and again", { expect: 2, storesMax: 3 }],
   ["2 of 3, logs that are truncated", { expect: 2, termMax: 3 }],
-  ["2 of 3, of which one runs 0.4.0 and one never forms", { expect: 2, kinds: ["released", "current", "never"] }],
+  ["2 of 3, of which one never forms", { expect: 2, kinds: ["current", "current", "never"] }],
 ];
 
 describe("among fewer than 2n members at most one incarnation serves, and no command is set aside", () => {
@@ -69,15 +69,12 @@ describe("among fewer than 2n members at most one incarnation serves, and no com
 
 describe("as many new members as `expect` join a group that serves", () => {
   const scaleUp = (late: readonly Kind[], isSilenceShort: boolean): Exploration<Violation> =>
-    run({ nodes: 4, expect: 2, lateFrom: 2, kinds: ["released", "current", ...late], isSilenceShort });
+    run({ nodes: 4, expect: 2, lateFrom: 2, kinds: ["current", "current", ...late], isSilenceShort });
   const cases: readonly (readonly [late: readonly Kind[], isSilenceShort: boolean, isSafe: boolean])[] = [
     [["current", "current"], true, true],
-    [["current", "released"], true, true],
-    [["released", "current"], true, true],
     [["never", "never"], false, true],
-    [["released", "never"], false, true],
+    [["current", "never"], false, true],
     [["current", "current"], false, false],
-    [["released", "released"], true, false],
   ];
   for (const [late, isSilenceShort, isSafe] of cases) {
     it(`${late.join(" and ")}, in a ${isSilenceShort ? "short" : "long"} silence: ${isSafe ? "one group" : "two"}`, (t) => {

@@ -52,8 +52,8 @@ export interface Setting {
   readonly isSilenceShort?: boolean;
 }
 
-/** `released`: runs 0.4.0, which waits for no answers. `never`: has `formation: "never"`. */
-export type Kind = "current" | "released" | "never";
+/** `never`: has `formation: "never"`. */
+export type Kind = "current" | "never";
 
 export function isLate({ lateFrom = Number.POSITIVE_INFINITY }: Setting, node: number): boolean {
   return node >= lateFrom;

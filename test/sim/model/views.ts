@@ -79,7 +79,7 @@ export function formationChoices(state: State, self: number, setting: Setting): 
         declined: [],
       },
     };
-    if (kind === "released" || mayAcceptGenesis(view)) found.set("accept", { type: "accept" });
+    if (mayAcceptGenesis(view)) found.set("accept", { type: "accept" });
     const step = decideFormation(view);
     if (step.type === "found") {
       const voters = step.voters.map((member) => MEMBERS.get(member) as Voter);
@@ -101,7 +101,7 @@ function haveAllAnswered({ nodes }: State, self: number, others: readonly PeerSt
   });
 }
 
-/** A free member that never forms is not eligible. It reports `isUnfit` to 0.4.0 members, which has the same effect. */
+/** A free member that never forms is not eligible. */
 function withKind({ kinds }: Setting, node: number, one: PeerStatus): PeerStatus {
   if (kinds?.[node] !== "never" || one.status.role !== "free") return one;
   return { ...one, status: { ...one.status, neverForms: true, canVote: false } };

@@ -14,10 +14,6 @@ describe("votes follow the members that stay, in every order of closes, kills an
     ["a floor of five", { ...QUIET, members: "dddddd", voters: 5, expect: 5, kills: 2, returns: 1 }],
     ["scripts next to a group on disk", { ...QUIET, members: "ddddmm", voters: 3, kills: 2, returns: 1 }],
     ["a third voter in memory", { ...QUIET, members: "ddmmd", voters: 3, kills: 2, returns: 1 }],
-    ["one 0.3.0 voter", { ...QUIET, members: "ddod", voters: 3 }],
-    ["two 0.3.0 voters", { ...QUIET, members: "dood", voters: 3 }],
-    ["only the leader is new", { ...QUIET, members: "dooo", voters: 3 }],
-    ["half of six run 0.3.0", { ...QUIET, members: "dododo", voters: 5, kills: 2, returns: 2 }],
   ];
   for (const [title, bounds] of settings) {
     it(title, (t) => {
@@ -34,11 +30,6 @@ describe("the search finds the mistake if", () => {
     ["closing voters exit at once", "a close costs the quorum", { members: "dddddd" }],
     ["dead voters are never removed", "a restart would cost the quorum", { kills: 1 }],
     ["there is no floor", "the group shrinks below its floor", {}],
-    [
-      "a closing leader counts on a 0.3.0 member",
-      "a 0.3.0 leader inherits an extra voter",
-      { members: "dooo", voters: 3 },
-    ],
     ["disks are ignored", "a vote goes to memory", { members: "dddmm", voters: 3 }],
   ];
   for (const [problem, violation, bounds] of problems) {

@@ -1,11 +1,10 @@
-// A model of how votes move when members close, die and return. The leader uses the production rule, or that of 0.3.0. Each change of the voters is
-// one step, because Raft makes it atomic.
+// A model of how votes move when members close, die and return. The leader uses the production rule. Each change of the voters is one step,
+// because Raft makes it atomic.
 import {
   decideMembership,
   floorOf,
   type MembershipChange,
   type MembershipView,
-  votersTarget,
 } from "../../../src/groups/voters/voter-change-rule.ts";
 import type { MemberId } from "../../../src/raft/index.ts";
 import { type Exploration, explore, type ModelStep } from "./explore.ts";
@@ -14,7 +13,7 @@ import { type Exploration, explore, type ModelStep } from "./explore.ts";
 type Phase = "up" | "closing" | "due" | "closed" | "killed" | "dead";
 
 export interface VoterBounds {
-  /** One letter for each member: `d` is on disk, `m` is in memory, and `o` is on disk and runs 0.3.0. The first ones vote. */
+  /** One letter for each member: `d` is on disk, and `m` is in memory. The first ones vote. */
   readonly members: string;
   readonly voters: number;
   readonly expect: number;
@@ -27,7 +26,6 @@ export type VoterProblem =
   | "closing voters exit at once"
   | "dead voters are never removed"
   | "there is no floor"
-  | "a closing leader counts on a 0.3.0 member"
   | "disks are ignored";
 
 const VIOLATIONS = [
@@ -37,7 +35,6 @@ const VIOLATIONS = [
   "a vote goes to memory",
   "a close costs the quorum",
   "a restart would cost the quorum",
-  "a 0.3.0 leader inherits an extra voter",
 ] as const;
 export type VoterViolation = (typeof VIOLATIONS)[number];
 
@@ -94,7 +91,7 @@ class World {
   #operatorSteps(state: State, member: MemberId): Step[] {
     const steps: Step[] = [];
     const kind = this.#kindOf(member);
-    // Version 0.3.0 announces nothing, and a member in memory leaves, which is an older mechanism.
+    // A member in memory leaves instead of closing.
     if (is(state, member, "up") && kind === "d")
       steps.push({ action: `${member} closes`, state: withPhase(state, member, "closing") });
     if (isAlive(state, member) && state.kills < this.#bounds.kills)
@@ -130,7 +127,6 @@ class World {
   #isNeeded(state: State, member: MemberId): boolean {
     if (!hasQuorum(state) || this.#bounds.problem === "closing voters exit at once") return false;
     if (!isAlive(state, state.leader)) return true;
-    if (this.#kindOf(state.leader) === "o") return false;
     const view = this.#viewOf(state);
     if (member === state.leader && state.voters.some((voter) => view.closes?.nextLeaders.has(voter))) return true;
     const closes = view.closes && { ...view.closes, due: view.closes.closing };
@@ -143,11 +139,10 @@ class World {
     const leads = (member: MemberId): Step => ({ action: `${member} leads`, state: { ...state, leader: member } });
     if (!isAlive(state, leader)) return voters.filter((voter) => isAlive(state, voter)).map(leads);
     const view = this.#viewOf(state);
-    const isOld = this.#kindOf(leader) === "o";
     const nextLeaders = is(state, leader, "up") ? [] : voters.filter((voter) => view.closes?.nextLeaders.has(voter));
-    const change = isOld ? decideAsReleased(view) : decideMembership(view);
+    const change = decideMembership(view);
     if (change === undefined) return nextLeaders.map(leads);
-    const violation = isOld ? undefined : this.#checkChange(state, change);
+    const violation = this.#checkChange(state, change);
     const step = { action: `${change.type} ${change.member}`, state: { ...state, voters: change.voters } };
     return [...nextLeaders.map(leads), { ...step, ...(violation && { violation }) }];
   }
@@ -160,14 +155,11 @@ class World {
       new Set(those(...phases).filter((one) => voters.includes(one)));
     const promotable = those("up").filter((member) => !voters.includes(member));
     const closing = voting("closing", "due", "closed");
-    const mayInherit = (member: MemberId): boolean =>
-      this.#kindOf(member) !== "o" ||
-      (problem === "a closing leader counts on a 0.3.0 member" && !voters.includes(member));
     const closes = {
       closing,
       due: voting("due", "closed"),
       successors: promotable,
-      nextLeaders: new Set(those("up").filter(mayInherit)),
+      nextLeaders: new Set(those("up")),
     };
     return {
       self: state.leader,
@@ -203,33 +195,18 @@ class World {
   #checkSettled(state: State): VoterViolation | undefined {
     if (!hasQuorum(state)) return undefined;
     const isWhole = state.voters.every((voter) => isAlive(state, voter));
-    if (this.#kindOf(state.leader) !== "o")
-      return this.#isPromised(state) && !isWhole ? "a restart would cost the quorum" : undefined;
-    // With one learner, only a successor can have made the group larger.
-    const hasGrown = this.all.length === this.#floor + 1 && state.voters.length > this.#bounds.voters;
-    return hasGrown && !isWhole && state.kills === 0 ? "a 0.3.0 leader inherits an extra voter" : undefined;
+    return this.#isPromised(state) && !isWhole ? "a restart would cost the quorum" : undefined;
   }
 
-  /** The group was scaled down no further than to its floor, and no member runs 0.3.0. */
+  /** The group was scaled down no further than to its floor. */
   #isPromised(state: State): boolean {
     const staying = this.all.filter((member) => is(state, member, "up") && this.#kindOf(member) === "d");
-    return staying.length >= this.#floor && !this.#bounds.members.includes("o");
+    return staying.length >= this.#floor;
   }
 
   #kindOf(member: MemberId): string {
     return this.#bounds.members[Number(member)] as string;
   }
-}
-
-/** The rule of 0.3.0: it replaces dead voters, and grows to an odd number. */
-function decideAsReleased({ voters, dead, promotable, heard }: MembershipView): MembershipChange | undefined {
-  const [newcomer] = promotable;
-  if (newcomer === undefined) return undefined;
-  const member = voters.find((voter) => dead.has(voter));
-  if (member !== undefined) return { type: "remove", member, newcomer, voters: voters.filter((one) => one !== member) };
-  if (voters.length >= votersTarget(voters.length + promotable.length, MAX_VOTERS)) return undefined;
-  if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;
-  return { type: "add", member: newcomer, newcomer, voters: [...voters, newcomer].sort() };
 }
 
 function is(state: State, member: MemberId, ...phases: Phase[]): boolean {
