@@ -9,7 +9,6 @@ import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
 import { chargeAll, type Diner, deliver, openDiner, ordersMachine } from "./diner.ts";
-import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 
 export type RecordedDiner = Awaited<ReturnType<typeof recordDiner>>;
@@ -75,7 +74,6 @@ async function recordDiner(nodes: Nodes, snapshotEveryEntries: number) {
 const save = saverInto(process.argv[2] as string);
 
 save("messages", recordMessages(SAMPLES, CONSTANTS));
-save("inspection", await simulated(inspect));
 save("stores", {
   log: await simulated((nodes) => recordDiner(nodes, 100_000)),
   snapshot: await simulated((nodes) => recordDiner(nodes, 8)),

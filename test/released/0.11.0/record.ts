@@ -1,15 +1,8 @@
 // Runs inside the source of 0.11.0, started by `../record.ts`, and writes the recordings into the folder that it gets as its argument.
-import { pinnedExchanges } from "../exchanges.ts";
 import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
-import { simulated } from "../stored-nodes.ts";
-import { takeWhileBehind } from "./behind.ts";
-import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 
 const save = saverInto(process.argv[2] as string);
 
 save("messages", recordMessages(SAMPLES, CONSTANTS));
-save("inspection", await simulated(inspect));
-save("gateway", pinnedExchanges());
-save("behind", await simulated(takeWhileBehind));

@@ -5,12 +5,10 @@ import { defineCell } from "../../../src/index.ts";
 import { account, deposit } from "../../features/groups/account.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
-import { pinnedExchanges } from "../exchanges.ts";
 import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
 import { fillDepot, parcelsOf, secret } from "./depot.ts";
-import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 
 /** What a node left behind when it was killed, and what its application had seen. */
@@ -42,7 +40,5 @@ save("stores", {
   log: await simulated((nodes) => recordNode(nodes, 100_000)),
   snapshot: await simulated((nodes) => recordNode(nodes, 8)),
 });
-save("inspection", await simulated(inspect));
-save("gateway", pinnedExchanges());
 const operations = join(import.meta.dirname, "../../features/collections/formats-queues-3.json");
 copyFileSync(operations, join(output, "operations.json"));

@@ -2,11 +2,9 @@
 import { defineCell } from "../../../src/index.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
-import { pinnedExchanges } from "../exchanges.ts";
 import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
-import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 import { recordDatabase } from "./record-database.ts";
 import { fillShop, fillStock, openStock, secret, stockOf } from "./shop.ts";
@@ -43,5 +41,3 @@ save("stores", {
   log: await simulated((nodes) => recordNode(nodes, 100_000)),
   snapshot: await simulated((nodes) => recordNode(nodes, 8)),
 });
-save("inspection", await simulated(inspect));
-save("gateway", pinnedExchanges());

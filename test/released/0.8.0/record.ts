@@ -12,7 +12,6 @@ import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
-import { sendTransactions, sendUpdates } from "./requests.ts";
 import { fillShop, openArchive, openShop, ship } from "./shop.ts";
 import { seatsMachine, tillMachine } from "./theater.ts";
 
@@ -102,7 +101,6 @@ async function recordStores<T>(record: (nodes: Nodes, snapshotEveryEntries: numb
 const save = saverInto(process.argv[2] as string);
 
 save("messages", recordMessages(SAMPLES, CONSTANTS));
-save("requests", { transactions: await simulated(sendTransactions), updates: await simulated(sendUpdates) });
 save("stores", await recordStores(recordShop));
 save("theater", await recordStores(recordTheater));
 save("histories", {

@@ -12,7 +12,6 @@ import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
 import { auctionsMachine, deliver, openHouse, sendMails } from "./house.ts";
-import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 
 export type RecordedHouse = Awaited<ReturnType<typeof recordHouse>>;
@@ -76,7 +75,6 @@ function recordBackups(home: string) {
 const save = saverInto(process.argv[2] as string);
 
 save("messages", recordMessages(SAMPLES, CONSTANTS));
-save("inspection", await simulated(inspect));
 save("stores", {
   log: await simulated((nodes) => recordHouse(nodes, 100_000)),
   snapshot: await simulated((nodes) => recordHouse(nodes, 8)),

@@ -1,3 +1,0 @@
-import { testExchanges } from "../exchanges.ts";
-
-testExchanges("0.4.0");
