@@ -276,7 +276,7 @@ export class LocalConsumer {
   #moveValuesToInbox(source: ProducerLink): void {
     const { decoder, link } = source;
     const { counters } = this.#context;
-    const before = { items: decoder.items, bytes: decoder.bytes, invalid: decoder.invalid };
+    const before = { items: decoder.items, invalid: decoder.invalid };
     try {
       while (this.inbox.hasRoom && !this.#isThrottled) {
         const { invalid } = decoder;
@@ -293,7 +293,6 @@ export class LocalConsumer {
       void link?.close(CLOSE.protocolViolation, cause.message);
     } finally {
       counters.itemsReceived += decoder.items - before.items;
-      counters.bytesReceived += decoder.bytes - before.bytes;
       counters.itemsInvalid += decoder.invalid - before.invalid;
     }
     if (decoder.hasFrame || this.#isThrottled) link?.pause();

@@ -32,14 +32,10 @@ export interface StreamCounters {
   itemsSent: number;
   bytesSent: number;
   itemsReceived: number;
-  bytesReceived: number;
   /** Values that a consumer wanted and did not get. */
   itemsDropped: number;
   /** Received values that could not be decoded, or that the schema rejected. */
   itemsInvalid: number;
-  /** Consumers that were admitted, and consumers that were rejected or removed. */
-  consumersAccepted: number;
-  consumersRejected: number;
 }
 
 export function newStreamCounters(): StreamCounters {
@@ -47,10 +43,7 @@ export function newStreamCounters(): StreamCounters {
     itemsSent: 0,
     bytesSent: 0,
     itemsReceived: 0,
-    bytesReceived: 0,
     itemsDropped: 0,
     itemsInvalid: 0,
-    consumersAccepted: 0,
-    consumersRejected: 0,
   };
 }

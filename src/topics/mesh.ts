@@ -167,7 +167,6 @@ export class TopicMesh {
   }
 
   #reject(link: PeerLink, code: number, reason: string): void {
-    this.#options.context.counters.consumersRejected++;
     this.#drop(link);
     void link.close(code, reason);
   }
@@ -188,7 +187,6 @@ export class TopicMesh {
       if (loser === link) return false;
     }
     if (this.#incoming.has(link)) link.send(TOPIC_FRAME.accept, NOTHING);
-    context.counters.consumersAccepted++;
     this.#current.set(id, link);
     this.links.set(id, open(link));
     onChange();
