@@ -5,7 +5,7 @@ import { Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts"
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { LinkTable, Neighbour } from "../gossip/link-table.ts";
-import { type DialBackResult, FEATURE, FRAME, GOSSIP_FRAMES } from "../gossip/messages.ts";
+import { type DialBackResult, FRAME, GOSSIP_FRAMES } from "../gossip/messages.ts";
 import { DialBackServer } from "./dial-back-server.ts";
 import { Reachability } from "./reachability.ts";
 
@@ -16,13 +16,13 @@ interface Sent {
 }
 
 /** A link that records the frames sent over it. */
-function linkOf(number: number, sent: Sent[], features: number = FEATURE.dialBack): Link {
+function linkOf(number: number, sent: Sent[]): Link {
   const to = idOf(number);
   const send = (kind: number, payload: Uint8Array): boolean => {
     sent.push({ to, kind, payload });
     return true;
   };
-  return { remoteId: to, remoteAddress: `10.0.0.${number}:50000`, isOpen: true, features, send } as unknown as Link;
+  return { remoteId: to, remoteAddress: `10.0.0.${number}:50000`, isOpen: true, send } as unknown as Link;
 }
 
 function inWorld(name: string, body: (world: VirtualWorld, scope: Scope) => Promise<void>): void {
@@ -146,12 +146,12 @@ inWorld(
   },
 );
 
-inWorld("unsolicited results are ignored, and peers that lack dial-back are not asked", async (world, scope) => {
+inWorld("unsolicited results are ignored", async (world, scope) => {
   const sent: Sent[] = [];
-  const [released, newer] = [linkOf(1, sent, 0), linkOf(2, sent)];
+  const [stranger, neighbour] = [linkOf(1, sent), linkOf(2, sent)];
   const problems = new Problems(world.env("n1").clock, silentLogger);
   const messages = (): string[] => problems.all.map(({ message }) => message);
-  const links = { all: () => [released, newer].map((link) => ({ link }) as Neighbour) } as unknown as LinkTable;
+  const links = { all: () => [{ link: neighbour } as Neighbour] } as unknown as LinkTable;
   const common = { env: world.env("n1"), scope, links, problems, peerCount: () => 2 };
   let orders = 0;
   const reachability = new Reachability({ ...common, onReached: () => orders++ });
@@ -160,23 +160,23 @@ inWorld("unsolicited results are ignored, and peers that lack dial-back are not 
   const nowhere: DialBackResult = new Map(told.map((address) => [address, false]));
   deepEqual(reachability.order(told), told);
 
-  for (let i = 0; i < 9; i++) for (const link of [released, newer]) reachability.onResult(link, nowhere);
+  for (let i = 0; i < 9; i++) for (const link of [stranger, neighbour]) reachability.onResult(link, nowhere);
   deepEqual(messages(), [], "nobody was asked yet");
   for (let failures = 0; failures < 2; failures++) {
     deepEqual(messages(), []);
     while (sent.length === failures) await scope.sleep(100);
-    for (let i = 0; i < 9; i++) reachability.onResult(newer, nowhere);
+    for (let i = 0; i < 9; i++) reachability.onResult(neighbour, nowhere);
   }
   deepEqual(new Set(sent.map(({ to, kind }) => `${to} ${kind}`)), new Set([`${idOf(2)} ${FRAME.dialBack}`]));
   deepEqual(GOSSIP_FRAMES.dialBack.decode(sent[0]?.payload ?? new Uint8Array()), told);
   equal(messages().length, 1);
 
   while (sent.length < 3) await scope.sleep(100);
-  reachability.onResult(newer, new Map([["192.0.2.1:80", true]]));
+  reachability.onResult(neighbour, new Map([["192.0.2.1:80", true]]));
   equal(messages().length, 1, "that is no address of this node");
   while (sent.length < 4) await scope.sleep(100);
   reachability.onResult(
-    newer,
+    neighbour,
     new Map([
       [inner, false],
       [outer, true],

@@ -56,7 +56,6 @@ describe("the page's server", () => {
     ["another site's image or frame", 403, "/", { "sec-fetch-site": "cross-site" }],
     ["another port's image or frame", 403, "/", { "sec-fetch-site": "same-site" }],
     ["no token", 401, "/statuses", { authorization: "" }],
-    ["no token on the released route", 401, "/pictures", { authorization: "" }],
     ["a wrong token", 401, "/statuses", { authorization: `Bearer ${"x".repeat(32)}` }],
     ["a change", 405, "/statuses", {}, "POST"],
     ["another path", 404, "/../../etc/passwd", {}],

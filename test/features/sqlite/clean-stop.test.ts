@@ -20,7 +20,7 @@ it("a close empties the journal, even during a backup and a transaction", () =>
     const [db] = dbs;
     await db.backup()[Symbol.asyncIterator]().next();
     await insert(db, 5);
-    const unfinished = db.transaction(() => insert(db, 1).then(() => sim.sleep(60_000))).catch(({ code }) => code);
+    const unfinished = db.transaction((tx) => insert(tx, 1).then(() => sim.sleep(60_000))).catch(({ code }) => code);
     await sim.sleep(100);
     ok(journalBytes(cluster) > 0);
     await db.group.close();

@@ -12,9 +12,9 @@ test("a database keeps its rows and accepts writes when the leader crashes, and 
     const { 0: leader, 1: writer, 2: reader } = byRole(cluster);
     await writer.db.query(INSERT, ["tea"]);
     leader.node.crash();
-    await writer.db.transaction(async () => {
-      const [first] = await column(writer.db, "SELECT item FROM orders");
-      await writer.db.query(INSERT, [`more ${first}`]);
+    await writer.db.transaction(async (tx) => {
+      const [first] = await column(tx, "SELECT item FROM orders");
+      await tx.query(INSERT, [`more ${first}`]);
     });
     await leader.node.restart();
     for (const db of [reader.db, cluster.open(leader.node)])

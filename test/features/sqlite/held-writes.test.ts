@@ -62,7 +62,7 @@ for (const [role, at] of [
       for (const node of nodes)
         await expectProblem(cluster, node, "database-behind", /writes to database `shop` wait or fail/);
       await rejects(
-        other.db.transaction(() => insert(other.db, 1), { timeoutMs: 1_000 }),
+        other.db.transaction((tx) => insert(tx, 1), { timeoutMs: 1_000 }),
         HELD,
       );
       const controller = new AbortController();

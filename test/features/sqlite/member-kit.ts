@@ -3,7 +3,7 @@ import { ok } from "node:assert/strict";
 import type { SimNode } from "../../../src/sim/index.ts";
 import type { Director } from "../../../src/sim/simulate.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
-import type { Database } from "../../../src/sqlite/index.ts";
+import type { Database, Queryable } from "../../../src/sqlite/index.ts";
 import { DatabaseFile } from "../../../src/sqlite/member/database-file.ts";
 import type { SimDisk, SimulatedFiles } from "../../../src/storage/index.ts";
 import { type Cluster, type ClusterOptions, column } from "./kit.ts";
@@ -14,11 +14,11 @@ export const COMPACTING: ClusterOptions = {
   tuning: { snapshotEveryEntries: 16 },
 };
 
-export async function insert(db: Database, count: number): Promise<void> {
+export async function insert(db: Queryable, count: number): Promise<void> {
   for (let n = 0; n < count; n++) await db.query("INSERT INTO t (n) VALUES (?)", [n]);
 }
 
-export async function rowCount(db: Database): Promise<unknown> {
+export async function rowCount(db: Queryable): Promise<unknown> {
   return (await column(db, "SELECT count(*) FROM t"))[0];
 }
 

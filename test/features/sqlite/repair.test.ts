@@ -151,7 +151,7 @@ it("a leader whose file cannot grow steps down, answers only weak reads, and rec
     const full = { code: "storage-full", message: /ENOSPC/ };
     await rejects(leader.db.query("SELECT * FROM t", [], { timeoutMs: 500 }), full);
     await rejects(
-      leader.db.transaction(() => rowCount(leader.db), { timeoutMs: 500 }),
+      leader.db.transaction((tx) => rowCount(tx), { timeoutMs: 500 }),
       full,
     );
     await rejects(leader.db.backup({ consistency: "weak" })[Symbol.asyncIterator]().next(), full);
