@@ -3,9 +3,9 @@ import { deepEqual, notEqual } from "node:assert/strict";
 import { test } from "node:test";
 import type { Director } from "../../../src/sim/simulate.ts";
 import { simulate } from "../../support/simulate.ts";
-import { CURRENT, openDatabase, releaseOf } from "./builds.ts";
+import { CURRENT, latestRelease, openDatabase } from "./builds.ts";
 
-const release = await releaseOf("0.5.0");
+const release = await latestRelease();
 
 test("a node of a release opens a database with its own code, and shares it with today's nodes", () =>
   simulate(

@@ -42,6 +42,11 @@ export function releases(): ReadonlyMap<string, string> {
   return releasesIn(readFileSync(join(ROOT, TABLE), "utf8"));
 }
 
+/** The only release that has to serve next to today's code. */
+export function latestVersion(): string {
+  return [...releases().keys()].at(-1) as string;
+}
+
 /** @throws MissingRelease */
 export function commitOf(version: string): string {
   const all = releases();

@@ -2,24 +2,23 @@
  * Runs a rolling upgrade from a release to the current source and rolls it back, on real processes under load. `access` instead changes rules and
  * secrets while one member still runs the release. See docs/operating/upgrade.md.
  *
- *     npm run test:upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]
+ *     npm run test:upgrade -- [VERSION|FOLDER] [--seconds N] [--only disk|memory|access]
  *
- * VERSION is built from the git history and cached. FOLDER is a checkout that has been built. `MOSAIK_BUILT` names an existing build of the current
- * source.
+ * VERSION, by default the latest release, is built from the git history and cached. FOLDER is a checkout that has been built. `MOSAIK_BUILT` names
+ * an existing build of the current source.
  *
  * Exit codes: 0 nothing was lost or rejected; 1 something was; 2 wrong usage, or the release is not available; 3 the build failed.
  */
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
-import { pathToFileURL } from "node:url";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { buildOf, MissingRelease, ROOT } from "../builds/releases.ts";
+import { buildOf, latestVersion, MissingRelease, ROOT } from "../builds/releases.ts";
 import { rollThereAndBack } from "./rolling.ts";
 import { rotateUnderLoad } from "./rotation.ts";
 
-const USAGE = "usage: npm run test:upgrade -- VERSION|FOLDER [--seconds N] [--only disk|memory|access]";
+const USAGE = "usage: npm run test:upgrade -- [VERSION|FOLDER] [--seconds N] [--only disk|memory|access]";
 const SCENARIOS = ["disk", "memory", "access"];
 
 async function options() {
@@ -27,8 +26,8 @@ async function options() {
     allowPositionals: true,
     options: { seconds: { type: "string", default: "5" }, only: { type: "string" } },
   });
-  const [from, ...more] = positionals;
-  if (from === undefined || more.length > 0) throw new TypeError("name one version or folder to upgrade from");
+  const [from = latestVersion(), ...more] = positionals;
+  if (more.length > 0) throw new TypeError("name at most one version or folder to upgrade from");
   const serveMs = Number(values.seconds) * 1_000;
   if (!(serveMs > 0)) throw new TypeError(`--seconds must be greater than 0, got ${values.seconds}`);
   const scenarios = SCENARIOS.filter((name) => values.only === undefined || name === values.only);
@@ -66,9 +65,6 @@ async function run(): Promise<number> {
   }
   const next = currentBuild(wanted.built);
   if (next === undefined) return 3;
-  const former: object = await import(pathToFileURL(wanted.former).href);
-  const [hasCollections, hasQueues] = ["defineMap" in former, "defineQueue" in former];
-  const hasDatabase = existsSync(join(dirname(wanted.former), "sqlite.js"));
   let isRight = true;
   for (const name of wanted.scenarios) {
     const tell = (what: string): void => console.log(`${name}: ${what}`);
@@ -76,9 +72,6 @@ async function run(): Promise<number> {
       const { commands, values, problems } = await (name === "access" ? rotateUnderLoad : rollThereAndBack)({
         ...wanted,
         next,
-        hasCollections,
-        hasQueues,
-        hasDatabase,
         isDurable: name === "disk",
         tell,
       });

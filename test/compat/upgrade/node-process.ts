@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 import type * as Mosaik from "../../../src/index.ts";
-import { type AccessSettings, accessOf } from "./access-process.ts";
+import { accessOf } from "./access-process.ts";
 import { Counters } from "./counters.ts";
 import { Bookkeeper } from "./database.ts";
 import { type Entry, ledgerOf } from "./ledger.ts";
@@ -26,14 +26,12 @@ export interface NodeSettings {
   readonly voters?: number;
   /** A voter has both ends of the stream, too. */
   readonly hasStream?: boolean;
-  /** The node also writes to a group of collections, which version 0.1.0 does not have. */
-  readonly hasCollections: boolean;
-  /** The node also runs jobs and calls a service, which the observers serve. Both exist since 0.3.0. */
+  /** The node also runs jobs and calls a service, which the observers serve. */
   readonly hasQueues?: boolean;
-  /** The voter also writes to a database, which exists since 0.5.0. */
+  /** The voter also writes to a database. */
   readonly hasDatabase?: boolean;
-  /** Default: the node has no tickets. */
-  readonly access?: AccessSettings | undefined;
+  /** The file of `mosaik/tickets`. Default: the node has no tickets. */
+  readonly tickets?: string | undefined;
 }
 
 /** The values of one producer that arrived at a consumer. */
@@ -51,7 +49,7 @@ const TIMEOUT_MS = 30_000;
 
 const settings = JSON.parse(process.argv[2] ?? "") as NodeSettings;
 const { client, isVoter, voters = 3, hasStream = !isVoter } = settings;
-const access = settings.access && (await accessOf(settings.access));
+const access = settings.tickets === undefined ? undefined : await accessOf(settings.tickets);
 const mosaik: typeof Mosaik = await import(pathToFileURL(settings.build).href);
 const network = await mosaik.Network.create("upgrade", {
   listen: "127.0.0.1:0",
@@ -64,8 +62,8 @@ const role = isVoter ? ({ expect: voters } as const) : ({ leadership: "observer"
 // Snapshots come often, since they outlive the build that took them.
 const tuning = { snapshotEveryEntries: 200 };
 const group = network.groups.join("ledger", { ...role, tuning, machine: ledgerOf(mosaik, settings.isNext) });
-const shop = settings.hasCollections ? network.collections.join("shop", { ...role, tuning }) : undefined;
-const counters = shop && new Counters(mosaik, shop, { timeoutMs: TIMEOUT_MS });
+const shop = network.collections.join("shop", { ...role, tuning });
+const counters = new Counters(mosaik, shop, { timeoutMs: TIMEOUT_MS });
 const bookkeeper = settings.hasDatabase
   ? new Bookkeeper(await import(new URL("sqlite.js", pathToFileURL(settings.build)).href), network, {
       ...{ client, isNext: settings.isNext },
@@ -116,7 +114,7 @@ function callServers(): () => Promise<void> {
     for (const { id } of echo.servers) deepEqual(await echo.call(request, { to: id }), request);
   };
 }
-const moreLoad = settings.hasQueues && counters !== undefined ? [counters.work(mosaik), callServers()] : [];
+const moreLoad = settings.hasQueues ? [counters.work(mosaik), callServers()] : [];
 
 const ORDERS = {
   peer: async () => ({ peerId: network.peerId, address: network.status().addresses[0] }),
@@ -134,14 +132,13 @@ const ORDERS = {
     isSending = true;
     workers = Array.from({ length: IN_FLIGHT }, work);
     if (producer !== undefined) workers = [...workers, repeat(() => producer.send({ client, number: ++parcels }))];
-    if (counters !== undefined)
-      workers = [
-        ...workers,
-        repeat(() => counters.increment(client)),
-        repeat(() => counters.incrementUnderLock()),
-        repeat(() => counters.burst(`bursts of ${client}`)),
-        ...moreLoad.map(repeat),
-      ];
+    workers = [
+      ...workers,
+      repeat(() => counters.increment(client)),
+      repeat(() => counters.incrementUnderLock()),
+      repeat(() => counters.burst(`bursts of ${client}`)),
+      ...moreLoad.map(repeat),
+    ];
     if (bookkeeper !== undefined)
       workers = [...workers, repeat(() => bookkeeper.write()), repeat(() => bookkeeper.transact())];
     // The parent hears of a failed worker when it calls `stop`.
@@ -151,18 +148,11 @@ const ORDERS = {
   stop: async () => {
     isSending = false;
     await Promise.all(workers);
-    return { commands: sent, parcels, counters: counters?.acknowledged, rows: bookkeeper?.sent };
+    return { commands: sent, parcels, counters: counters.acknowledged, rows: bookkeeper?.sent };
   },
   pages: async () => (await group.query("pages", { timeoutMs: TIMEOUT_MS })).result,
-  counters: async () => (await counters?.read()) ?? {},
+  counters: async () => counters.read(),
   book: async () => bookkeeper?.read(),
-  /** Opens a worker and a schedule, which stay open, and runs a job. Returns `done`, or the code of the error. */
-  job: async () => {
-    const jobs = shop?.collection(mosaik.defineQueue<null, string>("jobs"));
-    jobs?.work(() => "done");
-    jobs?.schedule("tick", 100, null);
-    return jobs?.run(null).catch((error: Mosaik.MosaikError) => error.code);
-  },
   agreed: async () => network.inspect().groups.map((joined) => (joined as { agreed?: unknown }).agreed),
   arrivals: async () => arrivals,
   require: async () => network.update({ require: access?.require }),

@@ -13,12 +13,6 @@ export interface RollingOptions {
   /** The main files of the two builds. */
   readonly former: string;
   readonly next: string;
-  /** Both builds have collections, so the load also uses a map and a lock. */
-  readonly hasCollections: boolean;
-  /** The former build has job queues and services, so the load uses them. Otherwise the next one must reject jobs while such a member remains. */
-  readonly hasQueues: boolean;
-  /** The former build has `mosaik/sqlite`, so the members also write to a database. */
-  readonly hasDatabase: boolean;
   /** Each member has a data directory. Otherwise it is in memory, and its successor is another peer. */
   readonly isDurable: boolean;
   /** Each build serves alone for so long. */
@@ -92,7 +86,6 @@ class Rolling {
       await node.tell("start");
       await within(`${node.client} leads`, node.tell("lead"));
       this.#options.tell(`${node.client} took the place of ${former.client}, and leads`);
-      if (isNext && place < MEMBERS - 1) await this.#tryJobs(node);
     }
     await sleep(this.#options.serveMs);
     const agreed = await this.#members[0]?.tell("agreed");
@@ -109,16 +102,14 @@ class Rolling {
       const [counters = {}] = await within("a strong read of collections", node.tell("counters"));
       problems.push(...this.#tally.differences(counters).map((what) => `${node.client} reads: ${what}`));
     }
-    if (this.#options.hasCollections) this.#options.tell(this.#tally.summary);
+    this.#options.tell(this.#tally.summary);
     for (const node of this.#observers) problems.push(...(await this.#arrivalsAt(node)));
     const sum = (counts: Map<string, number>): number => [...counts.values()].reduce((all, count) => all + count, 0);
-    if (this.#options.hasDatabase) {
-      for (const node of this.#members) {
-        const [book] = await within("a strong read of the database", node.tell("book"));
-        problems.push(...problemsIn(book as Book, this.#rows).map((what) => `${node.client} reads: ${what}`));
-      }
-      this.#options.tell(`${sum(this.#rows)} writes and transactions of the database were acknowledged`);
+    for (const node of this.#members) {
+      const [book] = await within("a strong read of the database", node.tell("book"));
+      problems.push(...problemsIn(book as Book, this.#rows).map((what) => `${node.client} reads: ${what}`));
     }
+    this.#options.tell(`${sum(this.#rows)} writes and transactions of the database were acknowledged`);
     return { commands: sum(this.#acknowledged), values: sum(this.#parcels), problems };
   }
 
@@ -129,7 +120,7 @@ class Rolling {
 
   /** @param place - the place of a member. Undefined for an observer */
   async #start(place: number | undefined, isNext: boolean): Promise<Node> {
-    const { former, next, isDurable, hasCollections, hasQueues, hasDatabase } = this.#options;
+    const { former, next, isDurable } = this.#options;
     const isVoter = place !== undefined;
     const client = `${isNext ? "new" : "old"} ${isVoter ? `member ${place}` : "observer"} #${this.#acknowledged.size + this.#all.size}`;
     const bootstrap = [...this.#all].map(({ address }) => address);
@@ -140,20 +131,12 @@ class Rolling {
       client,
       network,
       isVoter,
-      hasCollections,
-      hasQueues,
-      hasDatabase: hasDatabase && isVoter,
+      hasQueues: true,
+      hasDatabase: isVoter,
     });
     const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
     return node;
-  }
-
-  async #tryJobs(node: Node): Promise<void> {
-    if (!this.#options.hasCollections || this.#options.hasQueues) return;
-    const [outcome] = await within(`${node.client} tries a job`, node.tell("job"));
-    if (outcome !== "command-unsupported") throw new Error(`next to an old member, a job's outcome was: ${outcome}`);
-    this.#options.tell(`${node.client} rejects jobs, because an old member remains`);
   }
 
   /** Stops the traffic of a node. No command and no value may fail, so any error of theirs is thrown here. */

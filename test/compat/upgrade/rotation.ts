@@ -15,8 +15,8 @@ const NODES = 5;
 const STRANGER = { watchedMs: 10_000, dialsMax: 12 };
 
 /**
- * Five voters send commands and stream values to each other, and one of them is of the former build. The others begin to require tickets, and
- * change the secret in three steps by `network.update`. The former one is restarted for the second step.
+ * Five voters send commands and stream values to each other, and one of them is of the former build. The others begin to require tickets. Then
+ * all change the secret in three steps by `network.update`.
  */
 export async function rotateUnderLoad(options: Omit<RollingOptions, "isDurable">): Promise<Outcome> {
   const rotation = new Rotation(options, await mkdtemp(join(tmpdir(), "mosaik-rotation-")));
@@ -33,15 +33,13 @@ export async function rotateUnderLoad(options: Omit<RollingOptions, "isDurable">
 class Rotation {
   readonly #options: Omit<RollingOptions, "isDurable">;
   readonly #folder: string;
-  readonly #updated: Node[] = [];
+  /** The last one is of the former build. */
+  readonly #members: Node[] = [];
   readonly #started = new Set<Node>();
   readonly #acknowledged = new Map<string, number>();
   readonly #parcels = new Map<string, number>();
   readonly #tally = new Tally();
   readonly #problems: string[] = [];
-  #former: Node | undefined;
-  /** The values that the former member got in its earlier runs. */
-  #formerReceived = 0;
 
   constructor(options: Omit<RollingOptions, "isDurable">, folder: string) {
     this.#options = options;
@@ -49,20 +47,21 @@ class Rotation {
   }
 
   async begin(): Promise<void> {
-    // The first run of the former build only makes its id, for which its ticket is issued.
-    const first = await this.#start("old member", { build: this.#options.former, access: undefined });
-    await first.tell("close");
-    for (let place = 1; place < NODES; place++) this.#updated.push(await this.#start(`new member ${place}`, {}));
-    await this.#startFormer(first.peerId, [OLD]);
-    await within("each end of the stream has the others", ...this.#all.map((node) => node.tell("subscribed", NODES)));
-    for (const node of this.#all) await node.tell("start");
+    for (let place = 1; place < NODES; place++) this.#members.push(await this.#start(`new member ${place}`, {}));
+    this.#members.push(await this.#start("old member", { build: this.#options.former }));
+    await within("five voters are online", ...this.#members.map((node) => node.tell("settled")));
+    await within(
+      "each end of the stream has the others",
+      ...this.#members.map((node) => node.tell("subscribed", NODES)),
+    );
+    for (const node of this.#members) await node.tell("start");
   }
 
   async requireTickets(): Promise<void> {
-    for (const node of this.#updated) await node.tell("require");
+    for (const node of this.#members.slice(0, -1)) await node.tell("require");
     const stranger = await this.#start("old stranger", {
       build: this.#options.former,
-      access: undefined,
+      tickets: undefined,
       isVoter: false,
     });
     await sleep(STRANGER.watchedMs);
@@ -75,32 +74,25 @@ class Rotation {
 
   async rotate(): Promise<void> {
     await this.#update([OLD, NEW]);
-    await this.#update([NEW, OLD]);
-    const former = this.#former as Node;
+    const former = this.#members.at(-1) as Node;
+    await this.#update([NEW, OLD], this.#members.slice(0, -1));
     await this.#expectWithoutFirst([former.peerId]);
-    await this.#stop(former);
-    this.#formerReceived += await this.#receivedBy(former);
-    await within("the former member closes", former.tell("close"));
-    await (await this.#startFormer(former.peerId, [NEW, OLD])).tell("start");
+    await this.#update([NEW, OLD], [former]);
     await this.#expectWithoutFirst([]);
     await this.#update([NEW]);
   }
 
   async end(): Promise<Outcome> {
-    for (const node of this.#all) await this.#stop(node);
-    for (const node of this.#all) {
+    for (const node of this.#members) await this.#stop(node);
+    for (const node of this.#members) {
       const [pages = {}] = await within("a strong read", node.tell("pages"));
       this.#problems.push(...differences(pages, this.#acknowledged).map((what) => `${node.client} reads: ${what}`));
       const [counters = {}] = await within("a strong read of collections", node.tell("counters"));
       this.#problems.push(...this.#tally.differences(counters).map((what) => `${node.client} reads: ${what}`));
     }
-    if (this.#options.hasCollections) this.#options.tell(this.#tally.summary);
-    for (const node of this.#updated) await this.#checkArrivals(node);
-    const values = this.#updated.reduce((sum, { client }) => sum + (this.#parcels.get(client) ?? 0), 0);
-    const received = this.#formerReceived + (await this.#receivedBy(this.#former as Node));
-    this.#options.tell(
-      `the former member missed ${values - received} of the ${values} values of the others, around its restart`,
-    );
+    this.#options.tell(this.#tally.summary);
+    for (const node of this.#members) await this.#checkArrivals(node);
+    const values = this.#members.reduce((sum, { client }) => sum + (this.#parcels.get(client) ?? 0), 0);
     return {
       commands: [...this.#acknowledged.values()].reduce((sum, count) => sum + count, 0),
       values,
@@ -113,18 +105,13 @@ class Rotation {
     await rm(this.#folder, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  get #all(): readonly Node[] {
-    return [...this.#updated, this.#former as Node];
-  }
-
-  async #start(name: string, settings: Partial<NodeSettings>, secret = [OLD]): Promise<Node> {
-    const bootstrap = this.#updated.slice(0, 1).map(({ address }) => address);
+  async #start(name: string, settings: Partial<NodeSettings>): Promise<Node> {
+    const bootstrap = this.#members.slice(0, 1).map(({ address }) => address);
     const starting = Node.start({
       ...{ build: this.#options.next, isNext: false, isVoter: true, voters: NODES, hasStream: true },
       client: `${name} #${this.#started.size}`,
-      network: { bootstrap, secret, dataDir: join(this.#folder, name) },
-      access: { module: this.#tickets },
-      hasCollections: this.#options.hasCollections,
+      network: { bootstrap, secret: [OLD], dataDir: join(this.#folder, name) },
+      tickets: join(dirname(this.#options.next), "tickets.js"),
       ...settings,
     });
     const [node] = (await within(`${name} starts`, starting)) as [Node];
@@ -132,30 +119,18 @@ class Rotation {
     return node;
   }
 
-  get #tickets(): string {
-    return join(dirname(this.#options.next), "tickets.js");
-  }
-
-  async #startFormer(knownId: string, secret: string[]): Promise<Node> {
-    this.#former = await this.#start(
-      "old member",
-      { build: this.#options.former, access: { module: this.#tickets, knownId } },
-      secret,
-    );
-    await within("five voters are online", ...this.#all.map((node) => node.tell("settled")));
-    return this.#former;
-  }
-
-  async #update(secret: readonly string[]): Promise<void> {
-    for (const node of this.#updated) {
+  async #update(secret: readonly string[], nodes = this.#members): Promise<void> {
+    for (const node of nodes) {
       await node.tell("secret", secret);
-      await sleep(this.#options.serveMs / this.#updated.length);
+      await sleep(this.#options.serveMs / NODES);
     }
-    this.#options.tell(`the secrets are ${secret.map((one) => (one === OLD ? "old" : "new")).join(", ")}`);
+    this.#options.tell(
+      `${nodes.length} of the members have switched to the secrets ${secret.map((one) => (one === OLD ? "old" : "new")).join(", ")}`,
+    );
   }
 
   async #expectWithoutFirst(peers: readonly string[]): Promise<void> {
-    for (const node of this.#updated) {
+    for (const node of this.#members.slice(0, -1)) {
       const found = await node.tell("peersWithoutFirst");
       if (`${found}` !== `${peers}`)
         this.#problems.push(`${node.client} misses the new secret at [${found}], and not at [${peers}]`);
@@ -169,14 +144,9 @@ class Rotation {
     this.#parcels.set(node.client, sent?.parcels ?? 0);
   }
 
-  async #receivedBy(node: Node): Promise<number> {
-    const arrivals = await node.tell("arrivals");
-    return this.#updated.reduce((sum, { client }) => sum + (arrivals[client]?.received ?? 0), 0);
-  }
-
   async #checkArrivals(node: Node): Promise<void> {
     const endMs = performance.now() + STEP_MS;
-    for (const { client } of this.#updated) {
+    for (const { client } of this.#members) {
       const count = this.#parcels.get(client);
       let seen = (await node.tell("arrivals"))[client];
       for (; seen?.last !== count && performance.now() < endMs; await sleep(20))
