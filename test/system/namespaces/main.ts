@@ -14,7 +14,7 @@ import {
   nodesPunchPastResettingRouter,
   punchedLinksSurviveNewAddress,
   randomPortsStayRelayed,
-  releasedNodeStaysRelayed,
+  releasedNodePunches,
 } from "./punch-scenarios.ts";
 import { groupSurvivesBeaconRestart, groupTakesDirectPath, releasedMembersWork } from "./relay-scenarios.ts";
 import {
@@ -43,7 +43,7 @@ const SCENARIOS = Object.entries({
   "punch-resets": nodesPunchPastResettingRouter,
   "punch-random-ports": randomPortsStayRelayed,
   "punch-new-address": punchedLinksSurviveNewAddress,
-  "punch-released": releasedNodeStaysRelayed,
+  "punch-released": releasedNodePunches,
   "relay-restart": groupSurvivesBeaconRestart,
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,

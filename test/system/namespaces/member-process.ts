@@ -28,8 +28,7 @@ const locks = group.collection(mosaik.defineLocks("locks"));
 const streamOf = (producer: string) => mosaik.defineStream<number>(`numbers-of-${producer}`);
 const serviceOf = (server: string) => mosaik.defineService<string, string>(`greeting-of-${server}`);
 const producer = network.streams.produce(streamOf(name), { lagging: "wait" });
-// Version 0.2.0 has no services.
-if (build === undefined) network.services.serve(serviceOf(name), (caller) => `${name} greets ${caller}`);
+network.services.serve(serviceOf(name), (caller) => `${name} greets ${caller}`);
 let lease: Mosaik.Lease | undefined;
 
 async function writeBlobs(count: number, bytes: number, signal = AbortSignal.timeout(50_000)): Promise<void> {

@@ -2,6 +2,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { on, once } from "node:events";
+import { join } from "node:path";
+import { buildOf, latestVersion } from "../../compat/builds/releases.ts";
 import { endOf, linesOf } from "../../support/children.ts";
 import { program } from "../../support/program.ts";
 import { eventually } from "./eventually.ts";
@@ -10,6 +12,11 @@ import type { Host, Namespaces, RouterKind } from "./namespaces.ts";
 
 export const SECRET = "the secret of the namespaces";
 const CLI_ENV = { MOSAIK_NETWORK: "reach", MOSAIK_SECRET: SECRET };
+
+/** The main file of the latest release. @throws MissingRelease */
+export async function releasedBuild(): Promise<string> {
+  return join(await buildOf(latestVersion()), "dist", "index.js");
+}
 
 export class Member {
   readonly name: string;

@@ -1,11 +1,9 @@
 // Hole punching between real NATs.
-import { deepEqual, equal, ok } from "node:assert/strict";
-import { join } from "node:path";
+import { deepEqual, ok } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildOf } from "../../compat/builds/releases.ts";
 import { kill } from "../../support/children.ts";
 import { eventually } from "./eventually.ts";
-import { Member, shareEverything, shareGroup, shareStream, startBeacon, twoHomes } from "./member.ts";
+import { Member, releasedBuild, shareEverything, shareGroup, startBeacon, twoHomes } from "./member.ts";
 import type { Namespaces, RouterKind } from "./namespaces.ts";
 
 type Log = (step: string) => void;
@@ -70,19 +68,14 @@ export async function punchedLinksSurviveNewAddress(world: Namespaces, log: Log)
   await whenPunched(ada, bob, 30_000);
 }
 
-export async function releasedNodeStaysRelayed(world: Namespaces, log: Log): Promise<void> {
-  const build = join(await buildOf("0.9.0"), "dist", "index.js");
-  const { internet, server, left, right } = await twoHomes(world, undefined, [HOME, HOME]);
-  const { address: bootstrap, peerId } = await startBeacon(server, "--punch");
-  const third = await world.nat(internet, "192.168.1", HOME);
-  const old = new Member(await world.host(third.lan), { build, name: "old", bootstrap, expect: 3 });
-  const ada = new Member(left.host, { name: "ada", bootstrap, expect: 3 });
-  const bob = new Member(right.host, { name: "bob", bootstrap, expect: 3 });
-  await shareGroup(old, ada, bob);
-  await whenPunched(ada, bob, 30_000);
-  await sleep(5_000);
-  log(`the relay has denied ${await attempts("denied", ada, bob)} attempts`);
-  await Promise.all([shareGroup(old, ada, bob), shareStream(old, ada), shareStream(bob, old)]);
-  deepEqual([await ada.pathsTo(old), await old.pathsTo(bob)], [[peerId], [peerId]]);
-  equal(await attempts("failed", ada, bob), 0);
+export async function releasedNodePunches(world: Namespaces): Promise<void> {
+  const build = await releasedBuild();
+  const { server, left, right } = await twoHomes(world, undefined, [HOME, HOME]);
+  const beacon = await startBeacon(server, "--punch");
+  const old = new Member(left.host, { build, name: "old", bootstrap: beacon.address, expect: 2 });
+  const ada = new Member(right.host, { name: "ada", bootstrap: beacon.address, expect: 2 });
+  await shareEverything(old, ada);
+  await whenPunched(old, ada, 30_000);
+  await kill(beacon.child);
+  await shareEverything(old, ada);
 }

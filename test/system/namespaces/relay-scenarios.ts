@@ -1,15 +1,13 @@
-// What happens to relayed members over time, and next to members of 0.2.0.
-import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
-import { join } from "node:path";
+// What happens to relayed members over time, and next to members of the latest release.
+import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildOf } from "../../compat/builds/releases.ts";
 import { kill } from "../../support/children.ts";
 import { eventually } from "./eventually.ts";
 import {
   Member,
+  releasedBuild,
   shareEverything,
   shareGroup,
-  shareLock,
   shareStream,
   startBeacon,
   statusFrom,
@@ -66,7 +64,7 @@ export async function groupTakesDirectPath(world: Namespaces, log: (step: string
 }
 
 export async function releasedMembersWork(world: Namespaces, log: (step: string) => void): Promise<void> {
-  const build = join(await buildOf("0.2.0"), "dist", "index.js");
+  const build = await releasedBuild();
   const { internet, server, left, right } = await twoHomes(world);
   const beacon = await startBeacon(server, "--at", "mdns");
   const oldHost = await world.host(internet);
@@ -75,7 +73,7 @@ export async function releasedMembersWork(world: Namespaces, log: (step: string)
   // Bob gets his first entries from the old member, and their signatures cover the relay sections.
   const bob = new Member(right.host, { name: "bob", bootstrap: `${oldHost.address}:7000`, expect: 3 });
 
-  log("a member of 0.2.0 and two new ones behind NAT form a group, and each leads it");
+  log("a member of the release and two new ones behind NAT form a group, and each leads it");
   await shareGroup(old, ada, bob);
   for (const leader of [old, ada, bob]) {
     await leader.ask("lead");
@@ -84,14 +82,10 @@ export async function releasedMembersWork(world: Namespaces, log: (step: string)
   await shareEverything(ada, bob);
   deepEqual([await ada.pathsTo(bob), await ada.pathsTo(old)], [[beacon.peerId], ["direct"]]);
 
-  log("the old member produces for nodes behind NAT, but cannot consume from them");
-  await Promise.all([shareLock(old, ada), shareStream(old, ada)]);
-  const sent = ada.ask("produce", 1);
-  deepEqual(await old.ask("consume", "ada", 1, 10_000), []);
-  await Promise.all([sent, bob.ask("consume", "ada", 1, 30_000)]);
+  log("the old member shares everything with a node behind NAT");
+  await shareEverything(old, ada);
 
-  log("the old member rejects mdns and dht, but is found through a new neighbor");
-  for (const source of ["mdns", "dht"]) await rejects(old.ask("setBootstrap", source), /bad-option/);
+  log("the old member is found through a new neighbor");
   const cyd = new Member(await world.host(internet), { name: "cyd", bootstrap: "mdns", expect: 3 });
   await Promise.all([shareGroup(cyd, old), shareStream(cyd, old)]);
 

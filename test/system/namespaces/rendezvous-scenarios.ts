@@ -1,14 +1,12 @@
 // The DHT against libtorrent, and mDNS against Avahi's reflector.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { once } from "node:events";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LIMITS } from "../../../src/env/index.ts";
-import { buildOf } from "../../compat/builds/releases.ts";
 import { kill, linesOf } from "../../support/children.ts";
 import { findAvahi, findLibtorrent } from "../tools/programs.ts";
 import { eventually } from "./eventually.ts";
-import { Member, recordsFrom, SECRET, shareGroup, startBeacon, statusFrom } from "./member.ts";
+import { Member, recordsFrom, releasedBuild, SECRET, shareGroup, startBeacon, statusFrom } from "./member.ts";
 import type { Host, Namespaces } from "./namespaces.ts";
 
 type Log = (step: string) => void;
@@ -32,8 +30,8 @@ printf %s "$1" > /run/avahi.conf
 exec "$0" --file /run/avahi.conf --no-drop-root --no-chroot --no-rlimits 2>&1`;
 
 /** A router that rejects node ids which violate BEP 42. Private addresses are exempt. */
-async function privateDht(world: Namespaces, prefix = "198.51.100") {
-  const lan = await world.lan(prefix);
+async function privateDht(world: Namespaces) {
+  const lan = await world.lan("198.51.100");
   const server = await world.host(lan);
   const bootstrap = `dht:${server.address}:6881`;
   const startRouter = async () => {
@@ -130,10 +128,8 @@ function trafficAt(server: Host) {
 }
 
 export async function releasedNodeMeetsThroughDht(world: Namespaces): Promise<void> {
-  const build = join(await buildOf("0.3.0"), "dist", "index.js");
-  // Version 0.3.0 does not follow BEP 42.
-  const { member } = await privateDht(world, "10.0.1");
-  // It cannot join a group that only newer members have formed.
+  const build = await releasedBuild();
+  const { member } = await privateDht(world);
   const old = await member("old", { build });
   await old.ask("online");
   await shareGroup(await member("new"), old);

@@ -1,8 +1,6 @@
 // Bulk writes between voters whose uplinks carry 20 Mbit/s.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { join } from "node:path";
-import { buildOf } from "../../compat/builds/releases.ts";
-import { Member, shareGroup } from "./member.ts";
+import { Member, releasedBuild, shareGroup } from "./member.ts";
 import type { Namespaces } from "./namespaces.ts";
 
 /** @param builds - the main file of each member's release, or undefined for the current source */
@@ -38,9 +36,8 @@ export async function leaderJobRunsOnce(world: Namespaces, log: (step: string) =
   for (const member of members) deepEqual([await member.ask("countBlobs"), await member.ask("term")], [500, term]);
 }
 
-/** Links to a member of 0.9.0 are not paced, so the leader may change. All writes must still succeed. */
 export async function releasedMembersServeOnSlowLinks(world: Namespaces, log: (step: string) => void): Promise<void> {
-  const build = join(await buildOf("0.9.0"), "dist", "index.js");
+  const build = await releasedBuild();
   const members = await slowGroup(world, [build, undefined, undefined]);
   const [old, ada] = members as [Member, Member];
   let count = 200;
