@@ -36,7 +36,7 @@ interface Sample {
 
 export async function* busyBurst(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const { otherBuild } = plan;
-  if (otherBuild === undefined) throw new MissingPeer("this benchmark compares two builds: add `--against 0.9.0`");
+  if (otherBuild === undefined) throw new MissingPeer("this benchmark compares two builds: add `--against VERSION`");
   const loads = LOADS.filter((load) => isChosen(plan, load.case));
   if (!plan.layouts.includes("processes") || loads.length === 0) return;
   const places = { ours: hosts.places(MEMBERS, "processes"), peer: otherBuild.hosts.places(MEMBERS, "processes") };

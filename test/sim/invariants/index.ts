@@ -19,8 +19,6 @@ export type StreamInvariantName =
   | "stream-wait-loses-nothing"
   /** No `send` waits 0.5 s while online with empty queues. Values flow again within a minute after the faults. */
   | "stream-progress"
-  /** Version 0.1.0 peers get only bytes that they can decode. */
-  | "stream-released"
   /** Protocol violators, and no others, are disconnected with 400, within a minute after the faults. */
   | "stream-put-out"
   /** A hostile peer never ends a link between honest peers. */
@@ -71,7 +69,7 @@ export type AccessInvariantName =
   | "access-newcomers"
   /** Renewals, rotations, a late `require` and outages of up to 18 s close no link and lose no value. Checked only without faults. */
   | "access-cuts-nothing"
-  /** A rejected peer dials a member at most 60 times in 10 s, or 20 times if it runs 0.1.0. */
+  /** A rejected peer dials a member at most 60 times in 10 s. */
   | "access-no-storm"
   /** The read-only member has no vote, and none of its commands is applied. */
   | "access-roles";

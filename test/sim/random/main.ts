@@ -26,11 +26,11 @@ Each seed is run five times: bare Raft members, and bare gossip, whose messages 
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues,
 every twentieth lets all jobs fail for an hour, every third scales a service up and down, and every odd one runs a bank in a database.
 --story runs one of test/sim/stories instead, or only a part: core, gossip, nodes, collections, histories, sqlite, jobs, outage or scaling;
-mixed, collections and jobs next to members of a release, which needs the git history, or sqlite-mixed, the same for a database;
+mixed, collections and jobs next to members of the latest release, which needs the git history, or sqlite-mixed, the same for a database;
 erasure, which searches the disks for removed values after compact(); timers, which come due during crashes and pauses;
 bursts, which writes megabytes on a fast network while long tasks block the members;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
-fleet, with scale-ups next to silent members, lost zones, bad disks, added groups and returns from zero, or fleet-mixed, the same with 0.5.0;
+fleet, with scale-ups next to silent members, lost zones, bad disks, added groups and returns from zero, or fleet-mixed, the same with that release;
 gateway, with remote clients whose requests are lost, delayed, resent and duplicated by a proxy;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --trace-events writes a timeline for Perfetto or Chrome: that of the first run that failed, or else of the last seed.

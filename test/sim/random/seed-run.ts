@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../../src/sim/report.ts";
 import { runScenario } from "../../../src/sim/simulate.ts";
-import { latestRelease, releaseOf } from "../../compat/builds/builds.ts";
+import { latestRelease } from "../../compat/builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runBursts } from "./bursts/run.ts";
@@ -23,11 +23,6 @@ import { runStreams } from "./streams/index.ts";
 import { runTimers } from "./timers/run.ts";
 
 const SEEDS_PER_JOB_RUN = 5;
-const SEEDS_PER_OLDER_RELEASE = 4;
-/** These keep collections at versions 2 and 4. They get the even seeds, so that any two seeds in a row include the latest release. */
-const OLDER_COLLECTIONS_RELEASES = ["0.3.0", undefined, "0.7.0"];
-/** These keep a database at versions 1 and 2. Each gets one of every `SEEDS_PER_OLDER_RELEASE` seeds. */
-const OLDER_DATABASE_RELEASES = ["0.5.0", "0.6.0"];
 const SEEDS_PER_OUTAGE_RUN = 20;
 const SEEDS_PER_SCALING_RUN = 3;
 const isSqliteSeed = (seed: number): boolean => seed % 2 === 1;
@@ -110,10 +105,9 @@ export const runSeedSqlite: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runSqlite(seed, { keepTrace })), core: undefined };
 };
 
-/** A database run in which members switch between today's code and a release. It needs the git history. */
+/** A database run in which members switch between today's code and the latest release. It needs the git history. */
 export const runSeedSqliteMixed: SeedRunner = async (seed, keepTrace) => {
-  const older = OLDER_DATABASE_RELEASES[seed % SEEDS_PER_OLDER_RELEASE];
-  const release = await (older === undefined ? latestRelease() : releaseOf(older));
+  const release = await latestRelease();
   return { ...(await runSqlite(seed, { keepTrace, release })), core: undefined };
 };
 
@@ -129,11 +123,10 @@ export const runSeedScaling: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runScaling(seed, { keepTrace })), core: undefined };
 };
 
-/** A collections run in which some members run a release. Every fifth seed is a job run instead. It needs the git history. */
+/** A collections run in which some members run the latest release. Every fifth seed is a job run instead. It needs the git history. */
 export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
   const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
-  const older = OLDER_COLLECTIONS_RELEASES[seed % SEEDS_PER_OLDER_RELEASE];
-  const release = await (older === undefined ? latestRelease() : releaseOf(older));
+  const release = await latestRelease();
   return { ...(await run(seed, { keepTrace, release })), core: undefined };
 };
 
@@ -142,7 +135,7 @@ export const runSeedFleet: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runFleet(seed, { keepTrace })), core: undefined };
 };
 
-/** A fleet run in which pods switch between today's code and 0.5.0. It needs the git history. */
+/** A fleet run in which pods switch between today's code and the latest release. It needs the git history. */
 export const runSeedFleetMixed: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runFleet(seed, { keepTrace, release: await releasedImage() })), core: undefined };
 };

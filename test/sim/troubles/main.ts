@@ -18,7 +18,7 @@ const USAGE = `npm run troubles -- [--against VERSION] [OPTION...]
 Applies one trouble at a time to an application in the simulator, and shows which of its work failed or waited.
 
 --against VERSION  Shows only what is clearly worse than on that release, and fails if anything is
---build VERSION    Runs a release, 0.10.0 or later, instead of this checkout. Against itself, it gets other seeds
+--build VERSION    Runs the latest release instead of this checkout. Against itself, it gets other seeds
 --quick            Runs a few cases, and fails if one exceeds its bounds
 --long             Runs pairs of troubles, and troubles that last for minutes
 --only PATTERN     Runs the cases that match a regular expression, or any one cell, such as five/leader.crash+import.map
@@ -87,7 +87,7 @@ async function check(given: Case, { build, against, quick, logs }: Options, runn
       ? await runCase(await loadBuild(one), given, { repeat, onLog: console.log })
       : await runner.run(one, given, repeat);
     if (run.error !== undefined) findings.add(`repeat ${repeat} failed on ${one}: ${run.error}`);
-    // Releases are not checked, because older ones report no symptoms.
+    // The wrong status of a release can no longer be fixed.
     if (one === CHECKOUT) for (const finding of statusFindings(given.cell, run)) findings.add(finding);
     return run;
   };

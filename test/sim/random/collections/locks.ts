@@ -40,16 +40,10 @@ export class LockUsage implements Usage {
   readonly holders = new Holders();
   /** The keys that clients have asked for. */
   readonly keys = new Set<string>();
-  readonly #mayTimeOut: (home: Home) => boolean;
-
-  /** @param mayTimeOut - false for a member of a release, because a wait that times out can leave its lock taken in 0.6.0 */
-  constructor(mayTimeOut: (home: Home) => boolean = () => true) {
-    this.#mayTimeOut = mayTimeOut;
-  }
 
   async operate(client: Client): Promise<void> {
     const { random, home } = client;
-    if (this.#mayTimeOut(home) && random.chance(1, 3)) return this.#overlapRequests(client);
+    if (random.chance(1, 3)) return this.#overlapRequests(client);
     const key = random.pick([...KEYS, SHARED_KEY]);
     const permits = key === SHARED_KEY ? random.pick([1, 2, 3, 3]) : 1;
     await this.withLock(client, { key, permits, waits: random.chance(1, 3) }, async (lease) => {

@@ -41,7 +41,7 @@ const LEAD_MS = 1_500;
 export class Members {
   readonly context: CollectionsRunContext;
   readonly cast: GroupMembers;
-  readonly locks = new LockUsage(({ node }) => this.#buildOf(node) === CURRENT);
+  readonly locks = new LockUsage();
   readonly #plan: CollectionsPlan;
   readonly #random: SeededRandom;
   readonly #startPrograms: (home: Home) => void;

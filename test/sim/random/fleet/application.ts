@@ -4,7 +4,6 @@ import type { RunReport } from "../../../../src/sim/report.ts";
 import type { Simulation } from "../../../../src/sim/simulation.ts";
 import { defineSet } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { CURRENT_IMAGE } from "./images.ts";
 import { groupOf, type Pod, type Pods, PROBED } from "./pods.ts";
 
 const Writes = defineSet<number>("writes");
@@ -93,7 +92,7 @@ export class Application {
 
   /** A group that the probe does not name never takes a pod out of service, for example while it forms. */
   #checkStaysReady(pod: Pod): void {
-    if (pod.node.isPaused || pod.image !== CURRENT_IMAGE) return;
+    if (pod.node.isPaused) return;
     // A returned voter leaves the service until it has joined the recovered group.
     if (this.#hasRecovered && pod.node.network.status().problems.some(({ code }) => code === "outranked")) return;
     const obstacle = pod.probe();

@@ -1,6 +1,5 @@
 // Acts of the StatefulSet's controller and its autoscaler.
 import { RunViolation } from "../../invariants/index.ts";
-import { CURRENT_IMAGE } from "./images.ts";
 import { EXPECT } from "./plan.ts";
 import { groupOf, type Pod, PROBED } from "./pods.ts";
 import { FIRST, range, type Stage, shuffled } from "./stage.ts";
@@ -17,11 +16,9 @@ export async function addGroup(stage: Stage): Promise<void> {
   await pods.untilReady("a scale-up");
   const name = `orders-${pods.groupNames.length}`;
   pods.groupNames.push(name);
-  pods.images.canRollBack = false;
   for (const ordinal of range(0, size).toReversed()) {
     await pods.stop(ordinal);
-    // A new pod of 0.5.0 waits for the group, and stalls the rollout.
-    await pods.start([ordinal], CURRENT_IMAGE);
+    await pods.start([ordinal]);
     await pods.untilReady(`web-${ordinal} joined ${name}`, [PROBED]);
     await simulation.sleep(random.pick([0, 0, 3_000]));
   }
@@ -47,17 +44,14 @@ export async function returnFromZero(stage: Stage): Promise<void> {
 export async function closeLate(stage: Stage): Promise<void> {
   const { simulation, random, plan, pods } = stage;
   const all = range(0, random.pick([5, 6, 7, 9]));
-  pods.images.isUpgrading = random.chance(1, 2);
-  if (pods.images.isUpgrading) await restartInTurn(stage, FIRST);
+  if (random.chance(1, 2)) await restartInTurn(stage, FIRST);
   for (const ordinal of shuffled(random, all.slice(EXPECT))) {
     await pods.start([ordinal]);
     await simulation.sleep(random.pick([0, 1_500]));
   }
   await pods.untilReady("a scale-up");
-  pods.images.isUpgrading = false;
   await simulation.sleep(VOTES_MS);
-  const areOrdinalsUsed = plan.hasOrdinals && pods.running.every(({ image }) => image === CURRENT_IMAGE);
-  if (areOrdinalsUsed) checkLowestVote(stage);
+  if (plan.hasOrdinals) checkLowestVote(stage);
   const delayMsOf = random.pick([
     () => (random.chance(1, 4) ? random.between(2_000, 6_000) : 0),
     (ordinal: number) => (ordinal < EXPECT ? 0 : random.between(2_000, 6_000)),
@@ -65,7 +59,7 @@ export async function closeLate(stage: Stage): Promise<void> {
   ]);
   await Promise.all(all.map((ordinal) => simulation.sleep(delayMsOf(ordinal)).then(() => pods.stop(ordinal))));
   // Without ordinals the votes end up on any pods, so the operator starts all of them.
-  await startFromZero(stage, areOrdinalsUsed ? EXPECT : all.length);
+  await startFromZero(stage, plan.hasOrdinals ? EXPECT : all.length);
 }
 
 async function restartInTurn({ pods }: Stage, ordinals: readonly number[]): Promise<void> {

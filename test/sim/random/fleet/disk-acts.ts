@@ -6,7 +6,6 @@ import { SimDisk } from "../../../../src/storage/index.ts";
 import { putBackup } from "../../disks/backups.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { CURRENT_IMAGE } from "./images.ts";
 import { groupOf } from "./pods.ts";
 import { FIRST, range, type Stage, shuffled } from "./stage.ts";
 
@@ -66,32 +65,26 @@ export async function damageAllStores(stage: Stage): Promise<void> {
   for await (const chunk of group.export()) chunks.push(chunk);
   await simulation.sleep(random.between(0, 3_000));
   await stopAndDamage(stage, FIRST, group);
-  // A pod of 0.5.0 still counts towards an empty group, so fewer than `expect` pods run 0.5.0 or have a new volume.
-  const [upgraded, ...others] = shuffled(random, FIRST) as [number, ...number[]];
-  await pods.start([upgraded], CURRENT_IMAGE);
-  await pods.start(others);
-  const willing = pods.running.filter(({ image }) => image !== CURRENT_IMAGE).length;
-  const added = range(12, 12 + random.between(0, 2 - willing));
+  await pods.start(shuffled(random, FIRST));
+  // `expect` pods with new volumes would be enough for an empty group.
+  const added = range(12, 12 + random.between(0, 2));
   await pods.start(added);
   await expectOutage(stage, group.name);
   for (const ordinal of FIRST.filter(() => random.chance(2, 3))) {
-    const { node, image } = pods.get(ordinal);
+    const { node } = pods.get(ordinal);
     await pods.stop(ordinal);
     if (random.chance(1, 2)) emptyAside(node);
-    await pods.start([ordinal], image);
+    await pods.start([ordinal]);
   }
   await expectOutage(stage, group.name);
   if (random.chance(1, 3)) return application.stop();
   for (const ordinal of added) await pods.stop(ordinal);
   const holders = random.chance(1, 2) ? FIRST : [random.pick(FIRST)];
   const nodes = holders.map((ordinal) => pods.get(ordinal).node);
-  const images = FIRST.map((ordinal) => pods.get(ordinal).image);
   await Promise.all(FIRST.map((ordinal) => pods.stop(ordinal)));
   for (const node of nodes) putBackup(node, group.name, Buffer.concat(chunks));
   application.excuseWritesSince(group.name, backupUs);
-  // The pods of 0.5.0 have forgotten the damage, and a member of 0.5.0 need not count the others towards its restore.
-  for (const ordinal of shuffled(random, FIRST))
-    await pods.start([ordinal], holders.includes(ordinal) ? CURRENT_IMAGE : images[ordinal]);
+  await pods.start(shuffled(random, FIRST));
   simulation.faults.count("restore");
 }
 
@@ -109,17 +102,17 @@ async function stopAndDamage(stage: Stage, ordinals: readonly number[], { id }: 
   await simulation.sleep(random.between(100, 3_000));
 }
 
-/** @throws RunViolation if a pod serves the group, or one of the first pods runs today's code and hides that it has lost its store */
+/** @throws RunViolation if a pod serves the group, or one of the first pods hides that it has lost its store */
 async function expectOutage({ simulation, pods }: Stage, name: string): Promise<void> {
   await simulation.sleep(FORM_MS);
   for (const pod of pods.running) {
     if (groupOf(pod, name).state === "online")
       throw new RunViolation("no-empty-restart", `${pod.node.name} serves ${name}, although all stores were damaged`);
   }
-  for (const { node, image, probe } of FIRST.map((ordinal) => pods.get(ordinal))) {
+  for (const { node, probe } of FIRST.map((ordinal) => pods.get(ordinal))) {
     if (probe() === undefined) throw new RunViolation("no-empty-restart", `${node.name} is ready without ${name}`);
     const { problems } = node.network.status();
-    if (image === CURRENT_IMAGE && !problems.some(({ code, group }) => code === "store-lost" && group === name))
+    if (!problems.some(({ code, group }) => code === "store-lost" && group === name))
       throw new RunViolation("no-empty-restart", `${node.name} reports only ${JSON.stringify(problems)}`);
   }
 }

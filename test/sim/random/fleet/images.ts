@@ -2,16 +2,17 @@ import type { SeededRandom } from "../../../../src/env/index.ts";
 import { type HttpHandler, handler } from "../../../../src/http/index.ts";
 import type { Network } from "../../../../src/index.ts";
 import { type Build, CURRENT, releaseWith } from "../../../compat/builds/builds.ts";
+import { latestVersion } from "../../../compat/builds/releases.ts";
 
 /** The code of a pod, including that of its readiness probe. */
 export type Image = Build & { readonly handler: typeof handler };
 
-export const CURRENT_IMAGE: Image = { ...CURRENT, handler };
+const CURRENT_IMAGE: Image = { ...CURRENT, handler };
 let released: Promise<Image> | undefined;
 
-/** 0.5.0 is the last release that reports no ordinals and forgets a damaged store. Call it outside a virtual world. @throws MissingRelease */
+/** The image of the latest release. Call it outside a virtual world. @throws MissingRelease */
 export function releasedImage(): Promise<Image> {
-  released ??= releaseWith<Image>("0.5.0", 'export { handler } from "./src/http/index.ts";');
+  released ??= releaseWith<Image>(latestVersion(), 'export { handler } from "./src/http/index.ts";');
   return released;
 }
 
@@ -19,10 +20,6 @@ export function releasedImage(): Promise<Image> {
 export class Images {
   readonly #release: Image | undefined;
   readonly #random: SeededRandom;
-  /** True while a deploy of the current image is in progress. */
-  isUpgrading = false;
-  /** A group that only current pods have formed starts at the newest version of its state machine, which the release cannot run. */
-  canRollBack = true;
 
   constructor(random: SeededRandom, release: Image | undefined) {
     this.#random = random;
@@ -30,11 +27,11 @@ export class Images {
   }
 
   draw(): Image {
-    if (this.#release === undefined || this.isUpgrading || !this.canRollBack) return CURRENT_IMAGE;
+    if (this.#release === undefined) return CURRENT_IMAGE;
     return this.#random.pick([this.#release, CURRENT_IMAGE]);
   }
 
-  /** At least one of the pods that form the first group runs the release, so that any pod can be rolled back later. */
+  /** At least one of the pods that form the first group runs the release. */
   drawFirst(count: number): Image[] {
     const images = Array.from({ length: count }, () => this.draw());
     return this.#release === undefined || images.includes(this.#release) ? images : images.with(0, this.#release);

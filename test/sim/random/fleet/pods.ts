@@ -5,7 +5,7 @@ import { RunViolation } from "../../invariants/index.ts";
 import { failIfEnded } from "../collections/setup.ts";
 import { comes } from "../nodes/operators.ts";
 import { drawZone } from "../zones.ts";
-import { CURRENT_IMAGE, type Image, type Images, probeOf } from "./images.ts";
+import { type Image, type Images, probeOf } from "./images.ts";
 import { EXPECT, type FleetPlan } from "./plan.ts";
 
 const READY_MS = 60_000;
@@ -14,7 +14,6 @@ export const PROBED = "shop";
 
 export interface Pod {
   readonly node: SimulatedNode;
-  readonly image: Image;
   readonly zone: string | undefined;
   readonly groups: readonly CollectionGroup[];
   /** Requests `/readyz`. @returns why the pod is not ready, or undefined if it is */
@@ -83,8 +82,7 @@ export class Pods {
       simulation.trace.add(name, `runs ${image.version}`);
       simulation.creatorOf = () => image.createNode;
       if (known === undefined) this.#zones.set(name, drawZone(simulation.random.fork(`zone of ${name}`), zoneCount));
-      // The release rejects the option.
-      const zone = image === CURRENT_IMAGE ? this.#zones.get(name) : undefined;
+      const zone = this.#zones.get(name);
       simulation.optionsAtStart = (node) => (node.name === name && zone !== undefined ? { zone } : {});
       await known?.restart({ keepDisk: isDurable });
       const node = known ?? (await simulation.addNode(name, { nodeName: name, bootstrap }, { isDurable }));
@@ -92,7 +90,7 @@ export class Pods {
       const groups = this.groupNames.map((group) => node.network.collections.join(group, options));
       for (const group of groups) failIfEnded({ simulation }, { node, life: node.machine.life, group });
       const probe = probeOf(image, node.network, `/readyz?group=${PROBED}`);
-      this.#running.set(ordinal, { node, image, zone, groups, probe });
+      this.#running.set(ordinal, { node, zone, groups, probe });
     }
   }
 

@@ -49,8 +49,7 @@ class JobsRun {
     const plan = drawJobsPlan(simulation.random.fork("jobs-plan"));
     const context = newContext(simulation, plan);
     const handlers = new Handlers(plan, (token) => this.#timeOf(token));
-    // The workers of 0.3.0 do not wait for room.
-    const floodsLeft = release?.version !== "0.3.0" && simulation.random.fork("floods").chance(1, 4) ? 1 : 0;
+    const floodsLeft = simulation.random.fork("floods").chance(1, 4) ? 1 : 0;
     this.stage = { context, plan, handlers, ledger: new Ledger(plan), floodsLeft };
     this.#members = new Members(
       context,

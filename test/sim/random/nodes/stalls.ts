@@ -70,8 +70,7 @@ export const STALL_EPISODES: Partial<Record<FaultKind, Episode<GroupEpisodeConte
     const lastsMs = random.pick([random.between(200, 3_500), random.between(3_500, 8_000)]);
     for (let ms = 0; ms < lastsMs; ms += CHECK_EVERY_MS) {
       await simulation.sleep(CHECK_EVERY_MS);
-      // 0.3.0 does not notice a stuck disk.
-      if (scene.cast.builds.get(node)?.version !== "0.3.0") watch.check();
+      watch.check();
     }
     simulation.faults.count("stuck-disk", disk.unstick());
     scene.release(node);

@@ -1,15 +1,12 @@
-/** The statements that need version 3 of the state machine. They end the batch of a transfer, so the ledger checks their outcomes too. */
-import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
+/** Statements that take unusual paths. They end the batch of a transfer, so the ledger checks their outcomes too. */
+import type { SeededRandom } from "../../../../src/env/index.ts";
 import type { Parameter } from "../../../../src/sqlite/index.ts";
 
-export const FIRST_VERSION_WITH_EXTRAS = 3;
 const LARGE_BYTES = 1_100_000;
 
 export interface Extra {
   readonly name: string;
   readonly statement: readonly [sql: string, params?: readonly Parameter[]];
-  /** Recognizes its error at an earlier version. */
-  readonly isTooEarly: (error: unknown) => boolean;
 }
 
 /** Fails unless a marked byte is in its place. It stores nothing, so that copies of the file stay cheap. */
@@ -20,7 +17,6 @@ export function largeWrite(random: SeededRandom): Extra {
   return {
     name: "a large write",
     statement: ["UPDATE accounts SET balance = NULL WHERE id = 0 AND substr(?, ?, 1) != x'01'", [bytes, at + 1]],
-    isTooEarly: (error) => MosaikError.is(error, "too-large"),
   };
 }
 
@@ -30,6 +26,5 @@ export function alteredColumn(random: SeededRandom): Extra {
   return {
     name: "an altered column",
     statement: [`ALTER TABLE accounts ALTER COLUMN branch TO branch ${definition}`],
-    isTooEarly: (error) => MosaikError.is(error, "command-rejected") && error.message.includes('"TO": syntax error'),
   };
 }

@@ -1,15 +1,13 @@
 import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
-import { CURRENT } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { expectService, pickExpendable } from "../bare-majority.ts";
 import { shuffled } from "../scaling/fleet.ts";
 import { insertOf, readEverything } from "./bank.ts";
-import { FIRST_VERSION_WITH_EXTRAS, largeWrite } from "./extras.ts";
+import { largeWrite } from "./extras.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
-import { agreedVersionOf, type Home, type Members } from "./members.ts";
+import type { Home, Members } from "./members.ts";
 import type { SqlitePlan } from "./plan.ts";
-import type { Rollout } from "./rollout.ts";
 import type { Shipments } from "./shipments.ts";
 
 /** The guide promises that the writer lock passes on by then. */
@@ -18,7 +16,6 @@ export const LEASE_MS = 5_000;
 const NOTICE_MS = 1_000;
 /** Leases run on the group's time, which may stand still until a dead leader is replaced. */
 const ELECTION_MS = 3_000;
-const FIRST_VERSION_WITH_LOCK = 2;
 /** A member that misses so many writes needs a copy of the file, except in the plans with the longest log. */
 const MISSED_WRITES = 42;
 
@@ -26,7 +23,6 @@ interface LivenessContext {
   readonly members: Members;
   readonly ledger: Ledger;
   readonly plan: SqlitePlan;
-  readonly rollout: Rollout | undefined;
   readonly shipments: Shipments | undefined;
 }
 
@@ -58,7 +54,6 @@ export class Liveness {
 
   /** Sends a large write that must succeed, because those of the tellers may all have failed. */
   async #writeInParts({ node, db }: Home): Promise<void> {
-    if ((agreedVersionOf(node.network) ?? 0) < FIRST_VERSION_WITH_EXTRAS) return;
     const attempt = this.#newAttempt();
     const { name, statement } = largeWrite(this.#random);
     await db.batch([insertOf(attempt.transfer, true), statement]);
@@ -66,9 +61,9 @@ export class Liveness {
     this.#context.members.simulation.trace.add(node.name, `has committed ${name}`);
   }
 
-  /** Kills these members while one of them holds the writer lock, if the group's version has that lock. */
+  /** Kills these members while one of them holds the writer lock. */
   async #killWithLock(victims: readonly Home[]): Promise<void> {
-    const holder = victims.find(({ node }) => (agreedVersionOf(node.network) ?? 0) >= FIRST_VERSION_WITH_LOCK);
+    const [holder] = victims;
     if (holder !== undefined) {
       const connection = holder.db.connect();
       const attempt = Object.assign(this.#newAttempt(), { isApplied: false, evidence: "it was never committed" });
@@ -86,7 +81,7 @@ export class Liveness {
 
   /** Lets the members that are down fall behind, stops the others, and starts a majority that includes the former. */
   async #changeMajority(lagging: readonly SimulatedNode[]): Promise<void> {
-    const { members, rollout } = this.#context;
+    const { members } = this.#context;
     for (let n = 0; n < MISSED_WRITES; n++) await this.#write(this.#random.pick(members.homes));
     const running = shuffled(this.#random, members.homes).map(({ node }) => node);
     const lost = pickExpendable(running, (some) => members.canLose(some));
@@ -95,8 +90,6 @@ export class Liveness {
     for (const node of isGraceful ? lost : running) node.crash();
     if (isGraceful) await Promise.all(kept.map((node) => node.close().then(() => node.exit())));
     for (const node of lagging) await node.restart();
-    // Up to 0.6.0, a restarted leader does not lend its file, so only the lagging members may run a release.
-    if (rollout !== undefined) rollout.target = CURRENT;
     for (const node of kept) await node.restart();
   }
 

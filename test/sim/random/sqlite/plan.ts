@@ -20,9 +20,9 @@ export interface SqlitePlan {
    *
    * - `none`: the versions stay mixed.
    * - `roll-back`: all members are upgraded, and then all are rolled back.
-   * - `agree`: all members are upgraded, and the group agrees on today's version of the state machine while transactions run.
+   * - `complete`: all members are upgraded, and stay so.
    */
-  readonly upgrade: "none" | "roll-back" | "agree";
+  readonly upgrade: "none" | "roll-back" | "complete";
 }
 
 const MEMBERSHIP: readonly FaultKind[] = ["late-join", "leave", "close", "lost-store", "transfer"];
@@ -56,6 +56,6 @@ export function drawSqlitePlan(random: SeededRandom): SqlitePlan {
     },
     faults,
     // Members in memory would lose more stores than a run allows.
-    upgrade: isDurable ? random.pick(["none", "none", "roll-back", "agree", "agree"]) : "none",
+    upgrade: isDurable ? random.pick(["none", "none", "roll-back", "roll-back", "complete"]) : "none",
   };
 }

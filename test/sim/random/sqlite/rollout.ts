@@ -15,7 +15,7 @@ export class Rollout {
     this.#random = simulation.random.fork("builds");
     const builds = [release, CURRENT];
     simulation.creatorOf = (node) => {
-      // The first two processes differ, because a group that forms without the release would reject it.
+      // The first two processes differ, so that every run has both.
       const first = this.#builds.has(node) ? undefined : builds[this.#builds.size];
       const build = first ?? this.target ?? this.#random.pick(builds);
       simulation.trace.add(node.name, `runs ${build.version}`);
@@ -24,8 +24,8 @@ export class Rollout {
     };
   }
 
-  versionOf(node: SimulatedNode): string | undefined {
-    return this.#builds.get(node)?.version;
+  buildOf(node: SimulatedNode): Build | undefined {
+    return this.#builds.get(node);
   }
 
   /** The nodes that run other code than `target`. */

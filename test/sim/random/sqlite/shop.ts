@@ -120,7 +120,7 @@ export class Shop {
     const kind = this.#random.below(16);
     if (kind === 0) await startRun(request, senderOf(home.db))(LAST_ORDER);
     else if (kind === 1) await startRun(request, senderOf(home.db))(PLACE_ORDER, request.id, 0);
-    else if (kind === 2 && home.version !== "0.5.0") {
+    else if (kind === 2) {
       await using connection = home.db.connect();
       await connection.query("BEGIN");
       await buy(startRun(request, senderOf(connection)), request.id);
@@ -147,12 +147,11 @@ export class Shop {
       request.returnedAtPosition = db.group.position;
       return steps;
     };
-    if (home.version === "main" && this.#random.chance(1, 3))
+    if (home.isCurrent && this.#random.chance(1, 3))
       return kyselyOf<kysely.Kysely<object>>(kysely, db)
         .transaction()
         .execute((tx) => callback(tx, (sql, params) => tx.executeQuery(kysely.CompiledQuery.raw(sql, params))));
-    // A callback of 0.5.0 gets no handle.
-    return db.transaction((tx: Queryable = db) => callback(tx, senderOf(tx)), { signal });
+    return db.transaction((tx) => callback(tx, senderOf(tx)), { signal });
   }
 
   /** The replay cannot tell whether a write that a caller saw was committed only later, but the member's own copy can. */

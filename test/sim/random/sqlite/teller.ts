@@ -12,9 +12,9 @@ import {
   type Transfer,
   WRONG_STATEMENTS,
 } from "./bank.ts";
-import { alteredColumn, type Extra, FIRST_VERSION_WITH_EXTRAS, largeWrite } from "./extras.ts";
+import { alteredColumn, type Extra, largeWrite } from "./extras.ts";
 import type { Attempt, Ledger } from "./ledger.ts";
-import { agreedVersionOf, type Home, isAlive, type Members, pause } from "./members.ts";
+import { type Home, isAlive, type Members, pause } from "./members.ts";
 
 export const TRANSFERS = "transfers";
 const TIMEOUT_MS = 3_000;
@@ -45,8 +45,6 @@ export interface BankContext {
   readonly operations: { ok: number; notApplied: number; unknown: number };
   /** Once all has `healed`, no teller stalls. From `calm` on, no call may fail. When it is `over`, tellers end after their present call. */
   phase: "faults" | "healed" | "calm" | "over";
-  /** `none` lets minutes pass cheaply. `transactions` keeps some open at almost any moment. */
-  workload: "all" | "none" | "transactions";
   /** Large writes are expensive to simulate, so a run has only a few. */
   largeWritesLeft: number;
   readonly hasRegions: boolean;
@@ -89,9 +87,7 @@ export class Teller {
     const inTransaction = () => this.#transfer((transfer, options) => this.#transact(transfer, options));
     const inStatement = () => this.#transfer((transfer, options) => db.query(...insertOf(transfer, true), options));
     const inBatch = () => this.#transfer((transfer, options) => this.#batch(transfer, options));
-    // A release has no connections, and its callbacks get no handle.
-    const onConnection = () =>
-      "connect" in db ? this.#transfer((transfer, options) => this.#connect(transfer, options)) : inTransaction();
+    const onConnection = () => this.#transfer((transfer, options) => this.#connect(transfer, options));
     const acts = [
       ...[inTransaction, inTransaction, onConnection, inStatement, inStatement],
       () => (this.#random.chance(1, 2) ? this.#transferWithExtra() : inBatch()),
@@ -104,9 +100,8 @@ export class Teller {
     ];
     await this.#call("when.online", () => db.when.online());
     while (this.#context.phase !== "over" && isAlive(this.#home)) {
-      const { workload } = this.#context;
-      if (workload !== "none") await (workload === "all" ? this.#random.pick(acts) : inTransaction)();
-      await pause(this.#home, workload === "transactions" ? 1 : this.#random.between(1, THINK_MS_MAX));
+      await this.#random.pick(acts)();
+      await pause(this.#home, this.#random.between(1, THINK_MS_MAX));
     }
     this.#hasEnded = true;
   }
@@ -151,14 +146,11 @@ export class Teller {
   }
 
   #transact(transfer: Transfer, options: CallOptions): Promise<Result> {
-    const { db, joinsTransactions } = this.#home;
-    // A callback that declares `tx` and then writes on `db` would log a warning.
-    const withTarget = <T>(work: (on: Queryable) => Promise<T>) => (joinsTransactions ? () => work(db) : work);
-    const addAndUndo = withTarget(async (on) => {
+    const addAndUndo = async (on: Queryable): Promise<never> => {
       await this.#add(on, 1, transfer.target);
       throw UNDONE;
-    });
-    const move = withTarget(async (on) => {
+    };
+    const move = async (on: Queryable): Promise<Result> => {
       await this.#add(on, transfer.amount, transfer.target);
       if (this.#random.chance(1, 4))
         await on.transaction(addAndUndo).catch((error: unknown) => error === UNDONE || Promise.reject(error));
@@ -167,8 +159,8 @@ export class Teller {
       if (this.#random.chance(1, 2)) await on.query(FIND_OVERDRAFTS);
       if (this.#random.chance(1, 4)) await on.query(CLOSE_USED_ACCOUNT, [transfer.source]).catch(ignoreRestriction);
       return inserted;
-    });
-    return db.transaction(move, options);
+    };
+    return this.#home.db.transaction(move, options);
   }
 
   #transferWrongly(): Promise<void> {
@@ -185,10 +177,9 @@ export class Teller {
   async #transferWithExtra(): Promise<void> {
     const { members, largeWritesLeft } = this.#context;
     const { node } = this.#home;
-    const isAgreed = (agreedVersionOf(node.network) ?? 0) >= FIRST_VERSION_WITH_EXTRAS;
     const isLarge = largeWritesLeft > 0 && this.#random.chance(1, 2);
-    const { name, statement, isTooEarly } = (isLarge ? largeWrite : alteredColumn)(this.#random);
-    if (isLarge && isAgreed) {
+    const { name, statement } = (isLarge ? largeWrite : alteredColumn)(this.#random);
+    if (isLarge) {
       this.#context.largeWritesLeft--;
       members.holder = node;
     }
@@ -197,8 +188,8 @@ export class Teller {
       members.simulation.trace.add(node.name, `has committed ${name}`);
       return result;
     };
-    await this.#transfer(write, isAgreed ? undefined : isTooEarly);
-    if (isLarge && isAgreed) members.holder = undefined;
+    await this.#transfer(write);
+    if (isLarge) members.holder = undefined;
   }
 
   /** @param isExpected - recognizes a further error with which the write may be rejected */

@@ -31,16 +31,13 @@ interface Last {
 export class ConsumerRecord {
   readonly lagging: Lagging;
   readonly parity: Parity | undefined;
-  /** The consumer runs 0.1.0, and misses the values that this version does not read. */
-  readonly isReleased: boolean;
   /** It replaces a closed consumer, so its node may advertise it only after ten seconds. */
   isReopened = false;
   readonly last = new Map<number, Last>();
 
-  constructor(lagging: Lagging, parity: Parity | undefined, isReleased = false) {
+  constructor(lagging: Lagging, parity: Parity | undefined) {
     this.lagging = lagging;
     this.parity = parity;
-    this.isReleased = isReleased;
   }
 }
 
@@ -99,7 +96,7 @@ export class StreamJudge {
     if (last?.place === place) throw new RunViolation("stream-once", `${what} came twice`);
     if (last !== undefined && place < last.place)
       throw new RunViolation("stream-order", `${what} came after ${last.place}`);
-    const { parity, isReleased } = consumer;
+    const { parity } = consumer;
     const isWanted = (between: number): boolean => parity === undefined || between % 2 === parity.rest;
     const skipped = takenBetween(producer, last?.place ?? 0, place, isWanted);
     if (missed > skipped) throw new RunViolation("stream-gap", `${what}, but only ${skipped} lie before it`);
@@ -107,11 +104,9 @@ export class StreamJudge {
       if (missed !== skipped || sequence !== last.sequence + missed + 1)
         throw new RunViolation("stream-gap", `${what}, and ${skipped} lie after ${last.place} (${last.sequence})`);
     }
-    const isUnread = (between: number): boolean => isReleased && oddOf(between) !== undefined;
-    const unread = takenBetween(producer, last?.place ?? 0, place, isUnread);
     // A new producer keeps its first values only for the consumers that are advertised.
     const wasAwaited = last !== undefined || !consumer.isReopened;
-    if (producer.lagging === "wait" && wasAwaited && (last?.place ?? 0) >= producer.calmFrom && missed > unread)
+    if (producer.lagging === "wait" && wasAwaited && (last?.place ?? 0) >= producer.calmFrom && missed > 0)
       throw new RunViolation("stream-wait-loses-nothing", `${what}, though its link lived`);
     consumer.last.set(life, { place, sequence, atUs: nowUs });
     this.#received++;

@@ -11,7 +11,7 @@ export interface Parcel {
   readonly odd?: unknown;
 }
 
-/** Values that 0.1.0 peers do not read. */
+/** Values that are encoded in form 2. */
 const ODD: readonly unknown[] = [
   -0,
   Number.NaN,
@@ -22,7 +22,7 @@ const ODD: readonly unknown[] = [
   { "\ufeffkey": [Number.NaN] },
 ];
 
-/** The odd part of the value at this place. Undefined for most places, whose values every version reads. */
+/** The odd part of the value at this place. Undefined for most places. */
 export function oddOf(place: number): unknown {
   return place % 5 === 0 ? ODD[(place / 5) % ODD.length] : undefined;
 }

@@ -1,4 +1,3 @@
-import type { PeerId } from "../../../../src/identity/index.ts";
 import type { Channel } from "../../../../src/streams/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { StreamPlan } from "./plan.ts";
@@ -11,14 +10,11 @@ const SERVED_US = 500_000;
 /** Checks the limits and the progress of both ends after each event. */
 export class StreamWatch {
   readonly #plan: StreamPlan;
-  readonly #isForm1: (id: PeerId) => boolean;
   /** The time since which a program waits to send although nothing is in its way. */
   readonly #stuckSinceUs = new Map<Sender, number>();
 
-  /** @param isForm1 - the peer does not announce what it reads, so it misses values in form 2 */
-  constructor(plan: StreamPlan, isForm1: (id: PeerId) => boolean) {
+  constructor(plan: StreamPlan) {
     this.#plan = plan;
-    this.#isForm1 = isForm1;
   }
 
   /** @throws RunViolation */
@@ -28,7 +24,7 @@ export class StreamWatch {
     for (const { peer, queued, missed } of channels) {
       const whom = `for ${peer.id} (${stream.lagging})`;
       if (queued > maxQueued) throw new RunViolation("stream-bounds", `${queued} values of ${maxQueued} wait ${whom}`);
-      if (stream.lagging === "wait" && missed > 0 && !this.#isForm1(peer.id))
+      if (stream.lagging === "wait" && missed > 0)
         throw new RunViolation("stream-wait-loses-nothing", `${missed} values were left out ${whom}`);
     }
     if (channels.length > maxConsumers)

@@ -3,7 +3,7 @@ import type * as mosaik from "../../../../src/index.ts";
 import type { ApplyContext } from "../../../../src/index.ts";
 import { type Chore, type ChoreHooks, type ChoreState, choreCommandsOf, choreQueuesOf } from "./chores.ts";
 
-/** The exports of today's code, or of a release, which lacks what only version 2 calls. */
+/** The exports of today's code, or of a release. */
 export type Mosaik = typeof mosaik;
 
 /** An order is `expired` if it timed out during its charge, and `stuck` until an operator retries its refund. */

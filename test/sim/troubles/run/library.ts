@@ -1,4 +1,4 @@
-// All that a run uses of a build. The same lines are bundled in the source of each release, so every path here must exist since 0.10.0.
+// All that a run uses of a build. The same lines are bundled in the source of the latest release, so every path here must exist there.
 // A release therefore runs in its own simulator, and the other files of this folder import only types from `src`.
 export { openClient } from "../../../../src/client/client.ts";
 export { SeededRandom } from "../../../../src/env/index.ts";

@@ -2,6 +2,7 @@ import type { SeededRandom } from "../../../../../src/env/index.ts";
 import { Identity } from "../../../../../src/identity/index.ts";
 import type { SimulatedNode } from "../../../../../src/sim/simulation.ts";
 import { STREAM_PROTOCOL } from "../../../../../src/streams/index.ts";
+import { OUR_SECTIONS } from "../../../../../src/streams/messages.ts";
 import type { Connection, Transport } from "../../../../../src/transport/index.ts";
 import { acceptLink, HandshakeError, type Hello, initiateLink, type Link } from "../../../../../src/wire/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
@@ -97,7 +98,11 @@ export class HostilePeer {
   /** @throws HandshakeError */
   async ask(connection: Connection, payload: Uint8Array, task: LineTask): Promise<HostileLine> {
     return this.#line(
-      await initiateLink(connection, { ...linkByHand(this.stage.simulation, this.node), payload }),
+      await initiateLink(connection, {
+        ...linkByHand(this.stage.simulation, this.node),
+        payload,
+        sections: OUR_SECTIONS,
+      }),
       connection,
       task,
     );
