@@ -1,6 +1,6 @@
 // The handshake that turns a byte stream into a link: both sides exchange hellos and check the network, version and
 // secret.
-import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
+import { type Env, LIMITS, type Timer, VERSION, whenAborted } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import type { ByteStream } from "./byte-stream.ts";
 import { type ChannelSink, FrameChannel } from "./channel.ts";
@@ -130,7 +130,12 @@ function begin(stream: ByteStream, options: LinkOptions, role: (handshake: Hands
 const LATER_PROOFS = 0x8000_0000;
 /** The only reason that a node with `isDiscreet` reports. */
 export const NAME_OR_SECRET = "the name of the network or the secret differs";
-const NO_SECTIONS: HelloSections = new Map();
+/**
+ * The section of every hello that names the sender's release, in UTF-8, so that a later release can refuse one that is
+ * too old. Since 0.13.0.
+ */
+const RELEASE_SECTION = 0;
+const RELEASE = new TextEncoder().encode(VERSION);
 
 /** One handshake. It resolves its promise with a link that takes the channel over, or ends the channel and rejects. */
 class Handshake implements ChannelSink {
@@ -175,7 +180,8 @@ class Handshake implements ChannelSink {
     });
   }
 
-  sendHello({ payload, sections = NO_SECTIONS }: HelloContent): void {
+  sendHello({ payload, sections: ofProtocol }: HelloContent): void {
+    const sections = new Map(ofProtocol).set(RELEASE_SECTION, RELEASE);
     const proof = this.#options.proofs.prove(this.#channel.stream);
     const { hello, proofs } = this.#options;
     const features = (hello.features | (proofs.onLater === undefined ? 0 : LATER_PROOFS)) >>> 0;

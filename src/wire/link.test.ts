@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { LIMITS } from "../env/index.ts";
+import { LIMITS, VERSION } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import { encodeFrame, KIND } from "./frames.ts";
@@ -48,9 +48,12 @@ describe("the hello", () => {
         },
       },
     );
-    deepEqual([heard, bob.link.remoteSections, ada.link.remoteSections], [[asked], asked, answered]);
-    const [plain] = await new Bench().open();
-    equal(plain.link.remoteSections.size, 0);
+    const sent = (sections: Map<number, Uint8Array>) => new Map(sections).set(0, text(VERSION));
+    deepEqual([heard, bob.link.remoteSections, ada.link.remoteSections], [[sent(asked)], sent(asked), sent(answered)]);
+  });
+
+  it("names the release of each side in section 0", async () => {
+    for (const { link } of await new Bench().open()) deepEqual(link.remoteSections, new Map([[0, text(VERSION)]]));
   });
 
   const refusals: [string, number, Overrides, Overrides][] = [
