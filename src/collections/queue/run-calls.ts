@@ -88,7 +88,7 @@ export class QueueRunCalls extends QueueTask {
       for (const watch of watches) watch.cancel();
       this.#calls.delete(caller);
       // The group expires unconfirmed outcomes, so it is safe to skip a confirmation when too many are queued.
-      if (adding !== undefined && this.#ends.length < LIMITS.heldWritesMax)
+      if (adding !== undefined && this.#ends.length < LIMITS.runEndsMax)
         this.#ends.push(endWait(this.queue, id, caller));
       this.host.wake(this);
     }

@@ -238,7 +238,7 @@ export class Health {
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#options.member.raftNode);
     // A member that is not online may be replaying an earlier switch from its log.
     if (state === "online") this.#logVersionSwitch();
-    if (!this.#options.isObserver) this.#delayedVersion.refresh();
+    this.#delayedVersion.refresh();
     if (!this.#options.isObserver) this.#zoneMajority.refresh(this.#options.member.raftNode);
     this.splitBrain.refresh();
     this.#reportDiskProblem();
