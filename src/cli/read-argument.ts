@@ -1,5 +1,5 @@
 import { LIMITS } from "../env/index.ts";
-import { fromUtf16, isStandardInput, readPipe, utf8Text, wrongUsage } from "../terminal/index.ts";
+import { isStandardInput, readPipe, utf8Text, wrongUsage } from "../terminal/index.ts";
 
 /** JSON takes more bytes than the encoded value, whose size the library checks. */
 const INPUT_BYTES_MAX = 4 * LIMITS.callValueBytesMax;
@@ -21,5 +21,5 @@ export async function readArgument(what: string, argument: string, signal: Abort
       throw wrongUsage(`standard input has more than ${INPUT_BYTES_MAX} bytes: send a smaller request`);
     chunks.push(chunk);
   }
-  return utf8Text(what, Buffer.concat(await fromUtf16().end(Buffer.concat(chunks)).toArray()));
+  return utf8Text(what, Buffer.concat(chunks));
 }

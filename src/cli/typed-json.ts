@@ -22,7 +22,7 @@ export function needsTags(value: unknown): boolean {
  * @throws `CliFailure`, without the value, which may be a secret
  */
 export function parseValue(what: string, text: string, isTyped: boolean): unknown {
-  const json = text.replace(/^\ufeff/, "");
+  const json = text.trim();
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -43,9 +43,8 @@ export function parseValue(what: string, text: string, isTyped: boolean): unknow
 
 /** Takes only the position from the parser's message, which may quote the text. */
 function adviceOnJson(text: string, error: unknown): string {
-  if (text.trim() === "") return `it is empty; write an empty string as '""'`;
-  if (text.includes("\0")) return "it contains NUL bytes, so it may be UTF-16; convert it to UTF-8";
-  if (/^\s*'.*'\s*$/s.test(text)) return `remove the single quotes around it; in cmd.exe, write "{\\"key\\": 1}"`;
+  if (text === "") return `it is empty; write an empty string as '""'`;
+  if (/^'.*'$/s.test(text)) return `remove the single quotes around it; in cmd.exe, write "{\\"key\\": 1}"`;
   if (text.startsWith("@")) return "`@FILE` is not supported; pass the content of the file";
   const [, where, position] = /(in|after) JSON at position (\d+)(?: \(line.*\))?$/.exec(String(error)) ?? [];
   const at = `character ${Number(position) + 1}`;

@@ -22,6 +22,7 @@ export interface RemoteRequest {
 }
 
 const FIELDS = ["calls", "watch", "session", "seq", "timeoutMs", "consistency", "atLeast", "sentAt", "history"];
+const UTF8 = new TextDecoder();
 const SESSION_LENGTH_MIN = 16;
 /**
  * `execute` has its number in `session`, because 0.4.0 rejects it with a `seq` or an unknown field, and a proxy may
@@ -95,7 +96,7 @@ export function parseRequest(body: Buffer): RemoteRequest {
 
 function parseJson(body: Buffer): unknown {
   if (!isUtf8(body)) throw wrongCall("body", "the body must be JSON in UTF-8, without compression");
-  const text = body.toString().replace(/^\ufeff/, "");
+  const text = UTF8.decode(body);
   let value: unknown;
   try {
     value = JSON.parse(text);

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,15 +43,34 @@ test("`fromEnv` joins the network that the variables describe, and `create` igno
   await rejects(Network.fromEnv("shop", { datadir: "x" } as never), /did you mean `dataDir`/);
 });
 
-test("a secret file matches both the plain secret and the file's exact text, which 0.2.0 uses", async () => {
-  const utf16 = Buffer.from(`\ufeff${SECRET}\r\n`, "utf16le");
-  for (const content of [`\ufeff${SECRET}`, `${SECRET} \n`, `${SECRET}\r\n\r\n`, `'${SECRET}'\n`, utf16]) {
+test("a secret file matches both the plain secret and the file's exact text", async () => {
+  for (const content of [`\ufeff${SECRET}`, `${SECRET} \n`, `${SECRET}\r\n\r\n`, `'${SECRET}'\n`]) {
     const { options, warnings } = await optionsFromEnv({}, { MOSAIK_SECRET_FILE: saved(content) });
-    equal(options.secret, content.toString());
-    for (const peer of [SECRET, `${SECRET}\n`, content.toString()]) ok(accepts(content.toString(), peer));
+    equal(options.secret, content);
+    for (const peer of [SECRET, `${SECRET}\n`, content]) ok(accepts(content, peer));
     deepEqual(warnings, []);
   }
   ok(!accepts(`"short"${" ".repeat(16)}`, "short"));
+});
+
+test("a secret that is not UTF-8 fails at startup, and the error does not show it", async () => {
+  const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
+  const isNamed = (name: string) => (error: Error & { code: string }) => {
+    equal(error.code, "bad-option");
+    match(error.message, new RegExp(`${name}\`? is not UTF-8 text, and may be UTF-16`));
+    return !error.message.replaceAll("\0", "").includes(SECRET);
+  };
+  for (const content of [
+    ...[`\ufeff${SECRET}\r\n`, SECRET, `# old\n${SECRET}`].flatMap((text) => [utf16(text), utf16(text).swap16()]),
+    Buffer.from(`${SECRET}é`, "latin1"),
+    Buffer.alloc(32, 0x81),
+  ]) {
+    for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRETS_FILE"])
+      await rejects(optionsFromEnv({}, { [name]: saved(content) }), isNamed(name));
+    const settings = new NodeSettings({ MOSAIK_GROUP_SECRET_FILE: saved(content) });
+    throws(() => settings.groupSecret, isNamed("MOSAIK_GROUP_SECRET_FILE"));
+    await rejects(Network.create("shop", { secret: [SECRET, content.toString()] }), isNamed("secret"));
+  }
 });
 
 test("suspicious values are reported, without the secret", async () => {
@@ -79,8 +98,7 @@ test("empty access settings and guessable or ambiguous secrets cause a warning",
     [{ MOSAIK_SECRET: "$(cat /run/secrets/mosaik)" }, /placeholder/],
     [{ MOSAIK_SECRET: "/run/secrets/mosaik" }, /looks like a path/],
     [{ MOSAIK_SECRET: " ".repeat(20) }, /fewer than 16 characters/],
-    [{ MOSAIK_SECRET_FILE: saved(Buffer.from("\ufeffabcde\r\n", "utf16le"), "short") }, /fewer than 16 characters/],
-    [{ MOSAIK_SECRET_FILE: saved(Buffer.alloc(32, 0x81), "binary") }, /is not UTF-8/],
+    [{ MOSAIK_SECRET_FILE: saved(`\ufeff"abcde"${" ".repeat(16)}\r\n`, "short") }, /fewer than 16 characters/],
     [{ MOSAIK_SECRET: `${SECRET}\\n` }, /ends in `\\n` as text/],
     [{ MOSAIK_SECRET_FILE: saved(SECRET, "both"), MOSAIK_SECRET: `${SECRET}0` }, /MOSAIK_SECRET is ignored/],
     [{ MOSAIK_SECRET_FILE: `${saved(`${SECRET}\n`, "same")}\r`, MOSAIK_SECRET: SECRET }, /^$/],
@@ -227,15 +245,12 @@ test("MOSAIK_ZONE sets `zone`, which is one short line", async () => {
 const NEWER = "fedcba9876543210";
 
 test("MOSAIK_SECRETS_FILE has one secret on each line, however it was saved", async () => {
-  const utf16 = (): Buffer => Buffer.from(`\ufeff${NEWER}\r\n${SECRET}\r\n`, "utf16le");
   for (const content of [
     `${NEWER}\n${SECRET}`,
     `${NEWER}\r${SECRET}\r`,
     `\ufeff${NEWER}\r\n\r\n \t\r\n  ${SECRET} \r\n\r\n`,
     `\ufeff# the new secret comes first\n${NEWER}\n  # remove this one next week\n\ufeff${SECRET}\n`,
     `"${NEWER}"\n"${SECRET}"\n`,
-    utf16(),
-    utf16().swap16(),
   ]) {
     const { options, warnings } = await optionsFromEnv({}, { MOSAIK_SECRETS_FILE: saved(content) });
     deepEqual([options.secret, warnings], [[NEWER, SECRET], []]);

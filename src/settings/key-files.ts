@@ -4,7 +4,7 @@
 // key itself into MOSAIK_ISSUER_KEY_FILE, the error says that the variable must be the path of a readable file, and
 // omits its value.
 import { readFileSync } from "node:fs";
-import { isPem, parseKeyJson, problemWithKeyText, savedText } from "../identity/index.ts";
+import { isPem, parseKeyJson, problemWithKeyText } from "../identity/index.ts";
 import { type Given, wrongSetting } from "./variables.ts";
 
 /**
@@ -14,10 +14,10 @@ import { type Given, wrongSetting } from "./variables.ts";
  * @throws `bad-option`
  */
 export function readKey(file: Given): string | Uint8Array {
-  const text = savedText(readGiven(file).toString());
+  const text = readGiven(file).toString().trim();
   const json = parseKeyJson(text) as { readonly kty?: unknown; readonly k?: unknown } | null | undefined;
   if (json?.kty === "oct" && typeof json.k === "string") return Buffer.from(json.k, "base64url");
-  if (isPem(text) || /^[{[]/.test(text)) return text;
+  if (isPem(text) || (/^[{[]/.test(text) && !text.includes("\0"))) return text;
   const problem = text === "" ? "is empty" : problemWithKeyText(text);
   const advice =
     problem === undefined ? '; a shared secret is `{"kty":"oct","k":"<base64url>"}`' : `, but it ${problem}`;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { LIMITS, MosaikError, type OneOrMore, wrongCall } from "../env/index.ts";
-import { decodeUtf16, plainSecret, problemWithSecret } from "../identity/index.ts";
+import { isGarbled, NOT_UTF8, plainSecret, problemWithSecret } from "../identity/index.ts";
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -199,7 +199,7 @@ export class NodeSettings {
     const name = `${variable}S_FILE`;
     const path = this.#variables[name];
     if (!path) return undefined;
-    const secrets = decodeUtf16(this.#readFile(name, path))
+    const secrets = this.#readFile(name, path)
       .split(/\r\n|[\r\n]/)
       .flatMap((line, at) =>
         /^\s*(#|$)/.test(line) ? [] : [this.#parseSecretLine(line, `line ${at + 1} of ${name}`)],
@@ -216,8 +216,7 @@ export class NodeSettings {
 
   /** Returns the secret on a line. A weak one is only a warning, because it must be listed in order to be replaced. */
   #parseSecretLine(line: string, place: string): string {
-    // PowerShell's `>>` appends UTF-16 to a UTF-8 file.
-    if (line.includes("\0")) throw wrongSetting(`${place} is not UTF-8 text: save the file as UTF-8`);
+    if (isGarbled(line)) throw wrongSetting(`${place} ${NOT_UTF8}`);
     const secret = plainSecret(line);
     const { length } = [...secret];
     if (length < LIMITS.secretCharactersMin) {
@@ -231,21 +230,19 @@ export class NodeSettings {
     return secret;
   }
 
-  /**
-   * Returns the text unchanged, because 0.2.0 nodes use it that way. `Secret` also accepts it without a BOM, quotes and
-   * white space.
-   */
+  /** Returns the text unchanged. `Secret` also accepts it without a BOM, quotes and white space. */
   #readSecret(variable: string): string | undefined {
     const path = this.#variables[`${variable}_FILE`];
     const name = path ? `${variable}_FILE` : variable;
     const inline = this.#variables[variable] || undefined;
     const text = path ? this.#readFile(name, path) : inline;
     if (text === undefined) return undefined;
+    if (isGarbled(text)) throw wrongSetting(`${name} ${NOT_UTF8}`);
     if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
       this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
     const problem = problemWithSecret(text);
     if (problem !== undefined) this.warnings.add(`the secret in ${name} ${problem}`);
-    const lines = text.split("\n").filter((line) => /[^\s\0]/.test(line)).length;
+    const lines = text.split("\n").filter((line) => line.trim() !== "").length;
     if (lines > 1) {
       const fix = "if peers reject it, remove comments and all other lines but the secret";
       const list = variable === "MOSAIK_SECRET" ? ". For one secret on each line, use MOSAIK_SECRETS_FILE" : "";

@@ -7,7 +7,6 @@
 export { CliFailure, databaseFailure, failureOf, wrongUsage } from "./cli-failure.ts";
 export { EXIT } from "./exit-codes.ts";
 export {
-  fromUtf16,
   hasPipedInput,
   isPipe,
   isStandardInput,

@@ -1,12 +1,11 @@
-import { isUtf8 } from "node:buffer";
 import { constants, createReadStream, createWriteStream, fstatSync, openSync, statSync } from "node:fs";
 import { Socket } from "node:net";
-import { addAbortSignal, type Readable, Transform, type Writable } from "node:stream";
+import { addAbortSignal, type Readable, type Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TextDecoder } from "node:util";
 import { wrongUsage } from "./cli-failure.ts";
 
 const CHECK_FOR_READER_MS = 50;
+const UTF8 = new TextDecoder("utf-8", { fatal: true });
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
 /**
  * After an ordinary `stat` of a pipe or socket, Node 20 and 22 stop resolving symbolic links, so the next import from a
@@ -63,24 +62,18 @@ export async function* readPipe(path: string, signal: AbortSignal): AsyncGenerat
   yield* addAbortSignal(signal, isStandardInput(path) ? process.stdin : openToRead(path));
 }
 
-/** Converts UTF-16 with a byte order mark, which Windows PowerShell writes, to UTF-8. Leaves other input unchanged. */
-export function fromUtf16(): Transform {
-  let decoder: TextDecoder | null | undefined;
-  return new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      // Neither byte occurs in UTF-8, so the first byte of the mark is enough.
-      if (decoder === undefined)
-        decoder = (chunk[0] ?? 0) < 0xfe ? null : new TextDecoder(chunk[0] === 0xff ? "utf-16le" : "utf-16be");
-      done(null, decoder === null ? chunk : decoder.decode(chunk, { stream: true }));
-    },
-    flush: (done) => done(null, decoder?.decode()),
-  });
-}
-
-/** @throws `CliFailure`, because decoding would silently replace the invalid bytes */
-export function utf8Text(what: string, bytes: Buffer): string {
-  if (isUtf8(bytes)) return bytes.toString();
-  throw wrongUsage(`${what} is not valid UTF-8: convert it, for example with \`iconv -f latin1 -t utf-8\``);
+/**
+ * Decodes UTF-8, and drops a byte order mark.
+ *
+ * @throws `CliFailure` for invalid bytes, and for NUL bytes, because UTF-16 can be valid UTF-8
+ */
+export function utf8Text(what: string, bytes: Uint8Array): string {
+  try {
+    if (!bytes.includes(0)) return UTF8.decode(bytes);
+  } catch {
+    // Reported below.
+  }
+  throw wrongUsage(`${what} is not valid UTF-8 text, and may be UTF-16 or Latin-1: convert it to UTF-8`);
 }
 
 function openToRead(path: string): Readable {

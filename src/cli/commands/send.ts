@@ -1,7 +1,8 @@
 import { createInterface } from "node:readline";
+import { PassThrough } from "node:stream";
 import { realEnv, SHUTDOWN, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
-import { CliFailure, EXIT, fromUtf16, isStandardInput, utf8Text, wrongUsage } from "../../terminal/index.ts";
+import { CliFailure, EXIT, isStandardInput, utf8Text, wrongUsage } from "../../terminal/index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
 import { durationMs } from "../settings.ts";
@@ -66,7 +67,7 @@ interface LinesRead {
 async function* linesOf(source: NodeJS.ReadableStream, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
   let number = 0;
   // Latin-1 preserves the bytes, so that each line is validated separately.
-  const input = source.pipe(fromUtf16()).setEncoding("latin1");
+  const input = source.pipe(new PassThrough({ encoding: "latin1" }));
   source.once("error", (error) => input.destroy(error));
   try {
     for await (const bytes of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {

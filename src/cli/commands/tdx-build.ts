@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { buildImage, type ImageOptions } from "../../tdx/index.ts";
-import { EXIT, wrongUsage } from "../../terminal/index.ts";
+import { CliFailure, EXIT, utf8Text, wrongUsage } from "../../terminal/index.ts";
 import type { TdxCall } from "./tdx.ts";
 
 const PATHS = ["app", "kernel", "modules", "firmware", "busybox", "out", "node"];
@@ -24,8 +24,9 @@ export async function buildFromFile({ arguments: [, file], output }: TdxCall): P
 function readImageOptions(file: string): ImageOptions {
   let options: unknown;
   try {
-    options = JSON.parse(readFileSync(file, "utf8").replace(/^\uFEFF/, ""));
+    options = JSON.parse(utf8Text("FILE", readFileSync(file)));
   } catch (error) {
+    if (error instanceof CliFailure) throw error;
     // A syntax error quotes the file, which may be the wrong one and hold a secret.
     if (!(error instanceof SyntaxError)) throw wrongUsage(`cannot read FILE: ${(error as Error).message}`);
     const place = /at position \d+/.exec(error.message)?.[0];

@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import { type Collateral, type ParsedQuote, parseQuote, verifyQuote } from "../../tdx/quote/index.ts";
-import { CliFailure, EXIT, isPipe, oneLine, readPipe, wrongUsage } from "../../terminal/index.ts";
+import { CliFailure, EXIT, isPipe, oneLine, readPipe, utf8Text, wrongUsage } from "../../terminal/index.ts";
 import type { TdxCall } from "./tdx.ts";
 
 /** The guest attributes that affect the verdict, by their bits in TDATTRIBUTES. */
@@ -69,7 +69,7 @@ async function verifyOptionsOf({ arguments: [, file], values, signals }: TdxCall
   if ([file, collateral, root].filter((path) => path === "-").length > 1)
     throw wrongUsage("only one file can be read from stdin");
   const read = async (name: string, path: string): Promise<string> =>
-    textOf(await readInputFile(name, path, signals.asked));
+    utf8Text(name, await readInputFile(name, path, signals.asked));
   return {
     at: date === undefined ? undefined : dateOf(date),
     collateral: /^https?:/i.test(collateral) ? collateral : collateralIn(await read("`--collateral`", collateral)),
@@ -144,11 +144,6 @@ async function readInputFile(name: string, path: string, asked: AbortSignal): Pr
   return Buffer.concat(chunks);
 }
 
-/** Decodes UTF-8, or the UTF-16 that Windows PowerShell writes, and drops the byte order mark. */
-function textOf(bytes: Uint8Array): string {
-  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
-}
-
 /**
  * Accepts raw bytes, hex or base64.
  *
@@ -157,13 +152,13 @@ function textOf(bytes: Uint8Array): string {
 function quoteIn(bytes: Uint8Array): Uint8Array {
   // A raw quote starts with a small 16-bit version, and no text has a zero there.
   if (bytes[1] === 0) return bytes;
-  const text = textOf(bytes).replace(/[\s"']/g, "");
+  const text = new TextDecoder().decode(bytes).replace(/[\s"']/g, "");
   if (text === "") throw notQuote("it is empty");
   const [, hex] = /^(?:0x)?([0-9a-f]+)$/i.exec(text) ?? [];
   if (hex !== undefined && hex.length % 2 !== 0) throw notQuote("it has an odd number of hex digits");
   if (hex !== undefined) return Buffer.from(hex, "hex");
   if (/^[\w+/-]+={0,2}$/.test(text)) return Buffer.from(text, "base64");
-  throw notQuote("it is not a raw quote, hex or base64");
+  throw notQuote("it is not a raw quote, hex or base64; text must be UTF-8");
 }
 
 function notQuote(reason: string): CliFailure {

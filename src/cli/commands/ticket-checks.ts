@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.ts";
-import { problemWithTokenText, savedToken } from "../../identity/index.ts";
+import { problemWithTokenText } from "../../identity/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
 import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
@@ -68,7 +68,7 @@ export async function ownTickets(settings: Settings): Promise<HeldTickets> {
 export async function tokenIn(path: string, shownBy: string | undefined): Promise<HeldTickets> {
   const given = shownBy === undefined ? undefined : checkPeerId("`--peer`", shownBy);
   const bytes = path === "-" ? await readInput() : readGiven({ name: "FILE", text: path });
-  const text = savedToken(bytes.toString());
+  const text = bytes.toString().trim();
   const content = bytes.length > TOKEN_BYTES_MAX ? undefined : contentOf(text);
   if (content === undefined) {
     const problem = problemWithTokenText(text);

@@ -16,7 +16,7 @@ import {
   defineQueue,
   defineSet,
 } from "../../index.ts";
-import { wrongUsage } from "../../terminal/index.ts";
+import { utf8Text, wrongUsage } from "../../terminal/index.ts";
 import { type HostAndPort, isLoopback, parseAddress } from "../../transport/index.ts";
 import type { CliValues } from "../cli-command.ts";
 import type { ServeOptions } from "../commands/serve.ts";
@@ -179,13 +179,14 @@ export function optionalTokensOf(settings: Settings, variable: string): readonly
   return (settings.given(`${variable}_FILE`) ?? settings.given(variable)) && tokensOf(settings, variable);
 }
 
-/** Also reads UTF-16, which Windows PowerShell writes. */
 function readText(name: string, path: string): string {
+  let bytes: Buffer;
   try {
-    return plainSecret(readFileSync(path, "utf8"));
+    bytes = readFileSync(path);
   } catch (error) {
     throw wrongUsage(`cannot read ${name} (${(error as NodeJS.ErrnoException).code}): set it to the path of a file`);
   }
+  return plainSecret(utf8Text(name, bytes));
 }
 
 function orUsage<T>(parse: () => T, message: string): T {

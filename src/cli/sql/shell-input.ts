@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { orAborted } from "../../env/index.ts";
 import { endsInComment, splitScript } from "../../sqlite/text/index.ts";
-import { wrongUsage } from "../../terminal/index.ts";
+import { utf8Text, wrongUsage } from "../../terminal/index.ts";
 
 const DOT_LINE = /^([ \t]*\.[a-z].*)$/im;
 
@@ -44,11 +44,5 @@ export async function readScript(file: string | undefined, subject: string, sign
     signal.throwIfAborted();
     throw wrongUsage(`cannot read ${subject} (${(error as NodeJS.ErrnoException).code})`);
   }
-  try {
-    // Windows PowerShell writes UTF-16.
-    const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8";
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch {
-    throw wrongUsage("the script must be text in UTF-8");
-  }
+  return utf8Text("the script", bytes);
 }

@@ -1,6 +1,6 @@
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
-import { isPem, savedText } from "../../identity/index.ts";
+import { isKeyInBase64, isPem } from "../../identity/index.ts";
 import { readSmallFile } from "../host/read-credential-file.ts";
 import { checkOptionalTexts } from "../validation-helpers.ts";
 import { type ParsedCertificate, readPemCertificates, unreadBlockOf, whyNoCertificates } from "./certificate.ts";
@@ -28,7 +28,7 @@ type Parsed = TrustedRoots | string;
  */
 export function rootReader(option: unknown): () => TrustedRoots {
   const sources = checkOptionalTexts("roots", option)?.map((text) =>
-    isPem(savedText(text)) ? givenRoots(savedText(text)) : rootFile(text),
+    isPem(text) || isWronglyEncoded(text) ? givenRoots(text.trim()) : rootFile(text),
   );
   if (sources === undefined) throw badOption("roots", "is missing; pass your CA certificate as a path or as PEM");
   return () => {
@@ -41,6 +41,10 @@ export function rootReader(option: unknown): () => TrustedRoots {
   };
 }
 
+function isWronglyEncoded(text: string): boolean {
+  return !isPem(text) && (text.includes("\0") || isKeyInBase64(text));
+}
+
 function givenRoots(text: string): () => TrustedRoots {
   const roots = parseRoots(text);
   if (typeof roots === "string") throw badOption("roots", roots);
@@ -49,7 +53,7 @@ function givenRoots(text: string): () => TrustedRoots {
 
 function rootFile(path: string): () => TrustedRoots {
   let last: { readonly text: string; readonly roots: Parsed } | undefined;
-  return () => {
+  const read = (): TrustedRoots => {
     try {
       const text = readSmallFile(path);
       if (last?.text !== text) last = { text, roots: parseRoots(text) };
@@ -60,6 +64,10 @@ function rootFile(path: string): () => TrustedRoots {
       throw cause;
     }
   };
+  // A file that is missing or incomplete may still arrive, but waiting does not fix its encoding.
+  read();
+  if (last !== undefined && isWronglyEncoded(last.text)) throw badOption("roots", `names ${path}, which ${last.roots}`);
+  return read;
 }
 
 /** A bundle may contain unusable roots. They are kept so that a rejection can report what is wrong with them. */

@@ -4,7 +4,6 @@ import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
-import { savedText } from "../../identity/index.ts";
 import { fieldAt, type JsonObject, parseJsonObject } from "../validation-helpers.ts";
 
 export interface JsonRequest {
@@ -88,8 +87,7 @@ export async function readAnswer(
     chunks.push(chunk);
   }
   const whole = Buffer.concat(chunks);
-  // A static JWKS is served as it was saved, perhaps with a byte order mark.
-  return { status, headers, bytes: whole, body: parseJsonObject(savedText(whole.toString())) };
+  return { status, headers, bytes: whole, body: parseJsonObject(new TextDecoder().decode(whole)) };
 }
 
 /**
@@ -102,7 +100,7 @@ export function bodyOf(url: string, { status, body }: JsonAnswer): JsonObject {
   const isRedirect = status >= 300 && status < 400;
   const what =
     status === 200
-      ? "a body that is not a JSON object"
+      ? "a body that is not a JSON object in UTF-8"
       : `status ${status}${isRedirect ? "; redirects are not followed" : ""}`;
   throw new TicketObjection(`${url} returned ${what}`, { isUndecided: true });
 }

@@ -2,12 +2,11 @@ import { Buffer } from "node:buffer";
 import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
-import { savedText } from "../../identity/index.ts";
 import { fieldAt } from "../validation-helpers.ts";
 
 /**
- * Reads a small credential file, as `savedText` does, without caching. The read is synchronous, so that a validator can
- * return in the same tick.
+ * Reads and trims a small credential file, without caching. The read is synchronous, so that a validator can return in
+ * the same tick.
  *
  * @param name - what messages call the file
  * @throws TicketObjection, undecided
@@ -23,7 +22,7 @@ export function readSmallFile(path: string, name = path): string {
     if (!stats.isFile()) throw failure("not a regular file");
     if (stats.size > LIMITS.ticketSourceBytesMax) throw failure("it is too large");
     const bytes = Buffer.alloc(stats.size);
-    return savedText(bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, 0)));
+    return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, 0)).trim();
   } catch (cause) {
     // Node's error is dropped because it contains the path.
     throw TicketObjection.is(cause) ? cause : failure(`${fieldAt(cause, "code")}`);

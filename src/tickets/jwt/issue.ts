@@ -1,7 +1,6 @@
-import { Buffer } from "node:buffer";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
-import { type PeerId, problemWithTokenText, savedToken, UniqueId } from "../../identity/index.ts";
+import { type PeerId, problemWithTokenText, UniqueId } from "../../identity/index.ts";
 import { checkDuration, checkOptionalText, checkOptionalTexts, checkText } from "../validation-helpers.ts";
 import { audienceOf, checkClaimsOption, JWT_CLASS, namesAnyPeer, timeOf } from "./claims.ts";
 import { checkSigningKey, type JwtKey } from "./keys.ts";
@@ -18,9 +17,10 @@ const OWN_CLAIMS = { iss: "issuer", sub: "subject", aud: "audience", exp: "expir
  * @throws `bad-option`
  */
 export function jwtTicket(token: string): Ticket {
-  const data = new Uint8Array(Buffer.from(savedToken(checkText("token", token))));
-  const problem = problemWithTokenText(Buffer.from(data).toString());
+  const text = checkText("token", token).trim();
+  const problem = problemWithTokenText(text);
   if (problem !== undefined) throw badOption("token", `is not a JWT: it ${problem}`);
+  const data = new TextEncoder().encode(text);
   try {
     const { claims } = decodeJwt(data);
     const expiresMs = timeOf(claims, "exp");

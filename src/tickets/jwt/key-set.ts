@@ -1,8 +1,6 @@
 // Finds the key that signed a token, or explains why there is none.
-import { Buffer } from "node:buffer";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
-import { unquotedText } from "../../identity/index.ts";
 import { HMAC_BYTES, isHmac, type SignatureKey, verifyWith } from "./algorithms.ts";
 import type { DecodedJws } from "./token.ts";
 
@@ -43,8 +41,10 @@ export function notSigned(keys: KeySet, jws: DecodedJws): TicketObjection {
     return new TicketObjection(
       `its token matches more than ${LIMITS.ticketKeyTriesMax} keys; give tokens and keys a \`kid\``,
     );
-  const slip = candidates.map((key) => slipOf(key, jws)).find((one) => one !== undefined);
-  if (slip !== undefined) return new TicketObjection(`its token is not signed by a trusted key: ${slip}`);
+  if (candidates.some((key) => "secret" in key))
+    return new TicketObjection(
+      "its token is not signed by a trusted key; a shared secret must have the issuer's exact bytes, so check its line ends and encoding",
+    );
   const hasKey = keys.usable.some((key) => allows(key, algorithm));
   if (!hasKey && isHmac(algorithm) && keys.usable.some((key) => "secret" in key))
     return new TicketObjection(
@@ -70,25 +70,4 @@ function isMeant({ id }: SignatureKey | SkippedKey, { keyId }: DecodedJws): bool
 
 function allows({ algorithms }: SignatureKey, algorithm: string): boolean {
   return algorithms.some((name) => name === algorithm);
-}
-
-/**
- * Detects a secret that the issuer and this node have saved differently. The token is still rejected, because a secret
- * is its exact bytes.
- */
-function slipOf(key: SignatureKey, { algorithm, signed, signature }: DecodedJws): string | undefined {
-  if (!("secret" in key)) return undefined;
-  const text = unquotedText(Buffer.from(key.secret).toString());
-  if (text.length < HMAC_BYTES.HS256 || !/^[\s!-~]+$/.test(text)) return undefined;
-  const slips: readonly (readonly [string, readonly Buffer[]])[] = [
-    [
-      "this node's secret and the issuer's differ in line ends, spaces, quotes or a byte order mark",
-      [text, text.replaceAll(/\s/g, ""), `${text}\n`, `${text}\r\n`].map((one) => Buffer.from(one)),
-    ],
-    ["this node's secret is still encoded as base64", /^[\s\w+/=-]+$/.test(text) ? [Buffer.from(text, "base64")] : []],
-    ["this node's secret is still encoded as hex", /^[\da-f]+$/i.test(text) ? [Buffer.from(text, "hex")] : []],
-  ];
-  return slips.find(([, secrets]) =>
-    secrets.some((secret) => verifyWith({ ...key, secret }, algorithm, signed, signature)),
-  )?.[0];
 }

@@ -3,8 +3,8 @@ import { createPrivateKey, createPublicKey, KeyObject, X509Certificate } from "n
 import { types } from "node:util";
 import { asList } from "../../discovery/index.ts";
 import { badOption, kindOf, LIMITS } from "../../env/index.ts";
-import { isPem, parseKeyJson, pemBlocks, problemWithKeyText, savedText } from "../../identity/index.ts";
-import { fieldAt, isJsonObject, type JsonObject } from "../validation-helpers.ts";
+import { isPem, parseKeyJson, pemBlocks, problemWithKeyText } from "../../identity/index.ts";
+import { fieldAt, isJsonObject, type JsonObject, parseJsonObject } from "../validation-helpers.ts";
 import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 
@@ -20,8 +20,8 @@ import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
  * - At least 32 random bytes: HS256; HS384 from 48 bytes, and HS512 from 64.
  *
  * If a token needs a key in a JWKS that cannot be used, the rejection says what is wrong with that key. Keys,
- * certificates and tokens may have a byte order mark, quotes, indentation, lost line ends or `\n` as text, and may be
- * UTF-16 or wrapped in base64. A shared secret is its exact bytes, including a trailing newline.
+ * certificates and tokens must be UTF-8, and may have a byte order mark, CRLF and a final line break. Keys and
+ * certificates may also have `\n` as text. A shared secret is its exact bytes, including a final line break.
  *
  * In `mosaik/sim`, `issueJwt` and validators with `keys` use the virtual clock. Use Ed25519 or a shared secret there,
  * because the ES and PS algorithms use real randomness.
@@ -32,6 +32,8 @@ type KeyUse = "sign" | "verify";
 
 type KeyEntry = SignatureKey | SkippedKey;
 
+/** Occurs in PEM, a JWK or an SSH key. */
+const KEY_MARKER = /-----BEGIN|"kty\\?"|BEGIN[A-Z ]{1,20}KEY|(ssh|ecdsa)-\S+ AAAA/;
 /** The object id of PKCS #7 `signedData`, which marks a `.p7b` file of certificates. */
 const PKCS7_BUNDLE = Buffer.from("06092a864886f70d010702", "hex");
 
@@ -100,7 +102,7 @@ function unusable(option: string, use: KeyUse, problem: string): Error {
 function readPairKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntry[] {
   if (types.isKeyObject(value))
     return [use === "sign" && value.type !== "private" ? skip({}, "is public") : pairKey(() => value)];
-  const text = typeof value === "string" ? savedText(value) : undefined;
+  const text = typeof value === "string" ? value.trim() : undefined;
   if (text !== undefined && isPem(text)) return readPemKeys(option, text, use);
   const json = text === undefined ? value : parseKeyJson(text);
   const set = Array.isArray(json) ? json : fieldAt(json, "keys");
@@ -109,14 +111,14 @@ function readPairKeys(option: string, value: unknown, use: KeyUse): readonly Key
   if (type === "oct")
     throw badOption(option, 'must be bytes if it is a shared secret; pass `Buffer.from(jwk.k, "base64url")`');
   if (type !== undefined) return [readJwk(json, use)];
+  const problem = text === undefined ? undefined : problemWithKeyText(text);
+  if (problem !== undefined) throw unusable(option, use, problem);
   if (text !== undefined && json === undefined && /^[{[]/.test(text))
     throw unusable(
       option,
       use,
       "is damaged JSON; check for missing quotes or brackets, and put several keys in one JWKS",
     );
-  const problem = text === undefined ? undefined : problemWithKeyText(text);
-  if (problem !== undefined) throw unusable(option, use, problem);
   const advice = text ? "; pass a key file's content rather than its path, or a shared secret as bytes" : "";
   throw badOption(option, `must be a key as PEM, JWK or JWKS, or the bytes of a secret, got ${kindOf(value)}${advice}`);
 }
@@ -148,17 +150,20 @@ function readSecret(option: string, bytes: Uint8Array): SignatureKey {
   return { id: undefined, algorithms: ["HS256", ...longer], secret };
 }
 
+/** Also recognizes forms that cannot be read as a key, such as UTF-16 and base64, because they are just as public. */
 function isKeyFile(bytes: Buffer): boolean {
-  const text = savedText(bytes.toString());
-  if (
-    isPem(text) ||
-    isJsonObject(parseKeyJson(text)) ||
-    /"kty\\?"|BEGIN[A-Z ]{1,20}KEY|^(ssh|ecdsa)-\S+ AAAA/.test(text)
-  )
-    return true;
-  // DER starts with a sequence tag.
-  const forms = [bytes, Buffer.from(text, "base64"), Buffer.from(text.replaceAll(/^0x|[\s:]/g, ""), "hex")];
-  return forms.some((der) => der[0] === 0x30 && hasPublicKey(der));
+  const textOf = (form: Buffer): string =>
+    form
+      .toString()
+      .replaceAll(/[\0\ufffd]/g, "")
+      .trim();
+  const text = textOf(bytes);
+  const forms = [bytes, Buffer.from(text, "base64"), Buffer.from(text.replaceAll(/^["']?0x|[\s:"']/g, ""), "hex")];
+  return (
+    parseJsonObject(text) !== undefined ||
+    // DER starts with a sequence tag.
+    forms.some((form) => KEY_MARKER.test(textOf(form)) || (form[0] === 0x30 && hasPublicKey(form)))
+  );
 }
 
 function hasPublicKey(der: Buffer): boolean {

@@ -6,6 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { tokenIn } from "../../../src/cli/commands/ticket-checks.ts";
+import { parseKeyJson } from "../../../src/identity/index.ts";
+import { Network } from "../../../src/index.ts";
 import { readKey } from "../../../src/settings/index.ts";
 import {
   certificateTicket,
@@ -29,17 +31,21 @@ const JWKS = JSON.stringify({ keys: [publicKey.export({ format: "jwk" })] }, nul
 const issue = (key: string | Uint8Array) => issueJwt({ key, peer: PEER.id, expiresInMs: 600_000 });
 const TOKEN = Buffer.from(issue(PRIVATE).data).toString();
 
-const FORMS: Readonly<Record<string, (text: string) => string | Buffer>> = {
+type Form = (text: string) => string | Buffer;
+
+const FORMS: Readonly<Record<string, Form>> = {
   "a byte order mark and CRLF": (text) => `\ufeff${text.replaceAll("\n", "\r\n")}`,
-  "UTF-16": (text) => Buffer.from(`\ufeff${text}`, "utf16le"),
-  "big-endian UTF-16 without a mark": (text) => Buffer.from(text, "utf16le").swap16(),
-  "indentation and trailing spaces": (text) => text.replaceAll(/^|$/gm, "  "),
-  "spaces for line ends": (text) => text.replaceAll("\n", " "),
-  "no line ends": (text) => text.replaceAll("\n", ""),
-  "`\\n` as text": (text) => text.replaceAll("\n", "\\n"),
-  "single quotes": (text) => `'${text}'\n`,
-  "the escapes of a JSON string": (text) => JSON.stringify(text.replaceAll("\n", "\r\n")),
-  base64: (text) => Buffer.from(text).toString("base64").replaceAll(/.{76}/g, "$&\n"),
+  "final line breaks": (text) => `${text}\n\n`,
+  "`\\n` as text": (text) => text.trim().replaceAll("\n", "\\n"),
+  "`\\r\\n` as text": (text) => text.trim().replaceAll("\n", "\\r\\n"),
+};
+
+/** No credential works in these forms. */
+const ENCODINGS: Readonly<Record<string, readonly [Form, RegExp]>> = {
+  "UTF-16": [(text) => Buffer.from(`\ufeff${text}`, "utf16le"), /is not UTF-8/],
+  "UTF-16 without a mark": [(text) => Buffer.from(text, "utf16le"), /is not UTF-8/],
+  "big-endian UTF-16 without a mark": [(text) => Buffer.from(text, "utf16le").swap16(), /is not UTF-8/],
+  base64: [(text) => Buffer.from(text).toString("base64").replaceAll(/.{76}/g, "$&\n"), /is encoded as base64/],
 };
 
 function save(name: string, content: string | Buffer): string {
@@ -68,6 +74,39 @@ for (const [name, form] of Object.entries(FORMS)) {
   });
 }
 
+for (const [name, [form, cause]] of Object.entries(ENCODINGS)) {
+  it(`credentials in ${name} fail at startup with that cause`, async () => {
+    const read = (text: string): string => readFileSync(save("file", form(text)), "utf8");
+    for (const text of [PUBLIC, JWKS]) {
+      throws(() => jwtValidator({ keys: read(text) }), isBadOption(cause));
+      throws(() => readKey({ name: "KEYS", text: save("keys", form(text)) }), cause);
+      throws(() => jwtValidator({ keys: Buffer.from(form(text)) }), isBadOption(/bytes of a key file/));
+    }
+    throws(() => issue(read(PRIVATE)), isBadOption(cause));
+    throws(() => jwtTicket(read(TOKEN)), isBadOption(cause));
+    await rejects(tokenIn(save("token", form(TOKEN)), undefined), cause);
+    for (const roots of [read(root.pem), save("ca", form(root.pem))])
+      throws(() => certificateValidator({ roots }), isBadOption(cause));
+    for (const file of [{ key: save("key", form(leaf.keyPem)) }, { certificate: save("crt", form(leaf.pem)) }]) {
+      const tickets = certificateTicket({ ...leaf.writeTo(folder), ...file });
+      await rejects(Network.create("shop", { tickets, logger: false }), cause);
+    }
+  });
+}
+
+it("PEM may have quotes around it and comments in Latin-1, but JSON needs its plain form", () => {
+  for (const keys of [`'${PUBLIC}'`, JSON.stringify(PUBLIC), Buffer.from(`# Müller\n${PUBLIC}`, "latin1").toString()])
+    ok(jwtValidator({ keys }).validate(issue(PRIVATE), PEER));
+  for (const keys of [`'${JWKS}'`, JSON.stringify(JWKS)]) {
+    throws(() => jwtValidator({ keys }), isBadOption(/has quotes around it/));
+    throws(() => jwtValidator({ keys: Buffer.from(keys) }), isBadOption(/bytes of a key file/));
+  }
+});
+
+it("`\\n` inside a string of a JWK keeps its meaning", () => {
+  deepEqual(parseKeyJson(String.raw`{\n"kid": "corp\\node\n"\n}`), { kid: "corp\\node\n" });
+});
+
 it("a key that cannot be read gets a message with the cause", async () => {
   const der = publicKey.export({ type: "spki", format: "der" });
   const encrypted = privateKey.export({ type: "pkcs8", format: "pem", cipher: "aes-128-cbc", passphrase: "test" });
@@ -75,6 +114,9 @@ it("a key that cannot be read gets a message with the cause", async () => {
     [PUBLIC.slice(0, 60), /missing BEGIN or END line/],
     [PUBLIC.replaceAll("-----", "\u2014\u2013"), /damaged or missing BEGIN/],
     [PUBLIC.replaceAll(/^/gm, "# "), /commented out/],
+    [PUBLIC.replaceAll(/^|$/gm, "  "), /is indented/],
+    [PUBLIC.replaceAll("\n", " "), /lost its line breaks/],
+    [PUBLIC.replaceAll("\n", ""), /lost its line breaks/],
     [der, /is binary/],
     [der.toString("base64"), /without the BEGIN and END lines/],
     [encrypted, /is encrypted/],
@@ -118,29 +160,30 @@ it("a root that is not marked as a CA is rejected with the extension that it lac
   throws(() => certificateValidator({ roots: leaf.pem }), isBadOption(/basicConstraints/));
 });
 
-it("a token may be wrapped or copied from a header, and other mistakes are named", () => {
-  for (const text of [`Bearer ${TOKEN}`, TOKEN.replaceAll(/.{40}/g, "$&\r\n")])
-    deepEqual(jwtTicket(text), jwtTicket(TOKEN));
+it("a token that cannot be read gets a message with the cause", () => {
   for (const [text, cause] of [
     [`${TOKEN}\n${TOKEN}`, /several tokens/],
     [JSON.stringify({ access_token: TOKEN }), /is JSON/],
     [`token: ${TOKEN}`, /other text around/],
+    [`Bearer ${TOKEN}`, /`Bearer`/],
+    [`"${TOKEN}"`, /has quotes/],
+    [TOKEN.replaceAll(/.{40}/g, "$&\r\n"), /has line breaks/],
     [TOKEN.slice(0, 60), /cut off/],
   ] as const)
     throws(() => jwtTicket(text), isBadOption(cause));
 });
 
-it("a secret that the issuer saved differently is rejected with the difference", () => {
+it("a secret that the issuer saved differently is rejected with advice", () => {
   const bytes = randomBytes(32);
   const text = bytes.toString("hex");
-  for (const [ours, theirs, cause] of [
-    [`${text}\n`, text, /differ in line ends/],
-    [`\ufeff"${text}" `, `${text}\n`, /differ in line ends/],
-    [text, bytes, /encoded as hex/],
-    [bytes.toString("base64"), bytes, /encoded as base64/],
+  for (const [ours, theirs] of [
+    [`${text}\n`, text],
+    [`\ufeff"${text}" `, `${text}\n`],
+    [text, bytes],
+    [bytes.toString("base64"), bytes],
   ] as const)
     throws(
       () => jwtValidator({ keys: Buffer.from(ours) }).validate(issue(Buffer.from(theirs)), PEER),
-      isRefusal(cause),
+      isRefusal(/exact bytes, so check its line ends and encoding/),
     );
 });

@@ -30,13 +30,13 @@ describe("mosaik call", () => {
     deepEqual(requests.splice(0), [{ cents: 5n }]);
   });
 
-  it("reads UTF-16, and rejects Latin-1 instead of changing it", async () => {
+  it("rejects UTF-16 and Latin-1 instead of changing them", async () => {
     const exitCodes = [Buffer.from('\ufeff"é"', "utf16le"), Buffer.from('"é"', "latin1")].map(async (input) => {
       const child = startMosaik(["call", "echo", "-"], { env, stdio: "pipe" });
       child.stdin?.end(input);
       return (await endOf(child)).exitCode;
     });
-    deepEqual([await Promise.all(exitCodes), requests.splice(0)], [[0, 2], ["é"]]);
+    deepEqual([await Promise.all(exitCodes), requests.splice(0)], [[2, 2], []]);
   });
 
   it("calls with no request, and prints nothing for no reply", async () => {

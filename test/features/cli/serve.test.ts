@@ -78,19 +78,28 @@ describe("mosaik serve", () => {
     await isRejected(["shop", "map:a", "--http", new URL(server.url).host], /EADDRINUSE.*different `--http`/);
   });
 
-  for (const encoding of ["utf8", "utf16le"] as const) {
-    it(`reads several tokens from a ${encoding} file with a BOM, CRLF, quotes and a comment`, async () => {
-      const file = saved("tokens", `\ufeff"${TOKEN}-1"\r\n#${TOKEN}-3,${TOKEN}-4\r\n\r\n "${TOKEN}-2" \r\n`, encoding);
-      await using server = await serveHere(["map:stock"], { MOSAIK_HTTP_TOKEN_FILE: file, MOSAIK_HTTP_TOKEN: TOKEN });
-      await untilReady(server.url);
-      for (const token of [`${TOKEN}-1`, `${TOKEN}-2`, `#${TOKEN}-3`, `${TOKEN}-4`, TOKEN]) {
-        const status = /[12]$/.test(token) ? 200 : 401;
-        equal((await post(server.url, { calls: [["stock", "size"]] }, token)).status, status);
-        equal((await metrics(server.url, token)).status, status);
-      }
-      match(server.printed.stderr, /MOSAIK_HTTP_TOKEN is ignored/);
-    });
-  }
+  it("rejects a token file in UTF-16, with or without a BOM", async () => {
+    for (const text of [`\ufeff${TOKEN}\r\n`, TOKEN]) {
+      const variables = { MOSAIK_HTTP_TOKEN_FILE: saved("wide", text, "utf16le") };
+      await isRejected(
+        ["shop", "map:a"],
+        /MOSAIK_HTTP_TOKEN_FILE is not valid UTF-8 text, and may be UTF-16/,
+        variables,
+      );
+    }
+  });
+
+  it("reads several tokens from a file with a BOM, CRLF, quotes and a comment", async () => {
+    const file = saved("tokens", `\ufeff"${TOKEN}-1"\r\n#${TOKEN}-3,${TOKEN}-4\r\n\r\n "${TOKEN}-2" \r\n`);
+    await using server = await serveHere(["map:stock"], { MOSAIK_HTTP_TOKEN_FILE: file, MOSAIK_HTTP_TOKEN: TOKEN });
+    await untilReady(server.url);
+    for (const token of [`${TOKEN}-1`, `${TOKEN}-2`, `#${TOKEN}-3`, `${TOKEN}-4`, TOKEN]) {
+      const status = /[12]$/.test(token) ? 200 : 401;
+      equal((await post(server.url, { calls: [["stock", "size"]] }, token)).status, status);
+      equal((await metrics(server.url, token)).status, status);
+    }
+    match(server.printed.stderr, /MOSAIK_HTTP_TOKEN is ignored/);
+  });
 
   it("reads lists of collections as people write them, and warns of names that look like lists", async () => {
     const lists = ["map:a,set:b", "map:c,", "map:d map:e\r\nmap:f\r", '"map:g", "map:h"', "map:i,j", "--expect", "1\r"];

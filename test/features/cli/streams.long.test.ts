@@ -90,16 +90,17 @@ describe("mosaik send", () => {
     deepEqual([await consumer.receive(), await consumer.receive()], [1, 2]);
   });
 
-  it("reads UTF-16, and stops at a line that is not UTF-8 even if its input stays open", async () => {
+  it("rejects UTF-16, and stops at a line that is not UTF-8 even if its input stays open", async () => {
     const consumer = service.streams.consume(defineStream<unknown>("encoded"));
     const start = () => startMosaik(["send", "encoded"], { env, stdio: "pipe" });
     const [wide, latin] = [start(), start()];
     wide.stdin?.end(Buffer.from('\ufeff"é"\r\n', "utf16le"));
     latin.stdin?.write(Buffer.concat([Buffer.from('"é"\n'), Buffer.from('"é"\n', "latin1")]));
     const ends = await Promise.all([endOf(wide), endOf(latin)]);
-    deepEqual([ends[0].exitCode, ends[1].exitCode], [0, 2]);
+    deepEqual([ends[0].exitCode, ends[1].exitCode], [2, 2]);
+    match(ends[0].stderr, /line 1 is not valid UTF-8 text, and may be UTF-16/);
     match(ends[1].stderr, /line 2 is not valid UTF-8.*\n1 value was sent/);
-    deepEqual([await consumer.receive(), await consumer.receive()], ["é", "é"]);
+    equal(await consumer.receive(), "é");
   });
 
   it("gives up after an explicit `--timeout` if a consumer stops reading", async () => {

@@ -38,11 +38,11 @@ describe("mosaik tdx inspect", () => {
     for (const form of [
       Buffer.concat([QUOTE], 8_000),
       `\ufeff0x${hex.toUpperCase().replace(/.{60}/g, "$&\r\n")}\r\n`,
-      Buffer.from(`\ufeff${hex}\r\n`, "utf16le"),
       `${QUOTE.toString("base64").replace(/.{76}/g, "$&\n")}\n`,
       `"${QUOTE.toString("base64url")}"`,
     ])
       deepEqual(await inspect(fileOf(form)), { exitCode, text });
+    match((await inspect(fileOf(Buffer.from(`\ufeff${hex}\r\n`, "utf16le")))).text, /text must be UTF-8/);
   });
 
   it("reads stdin, and verifies with a collateral file", async () => {
