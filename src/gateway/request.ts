@@ -24,10 +24,7 @@ export interface RemoteRequest {
 const FIELDS = ["calls", "watch", "session", "seq", "timeoutMs", "consistency", "atLeast", "sentAt", "history"];
 const UTF8 = new TextDecoder();
 const SESSION_LENGTH_MIN = 16;
-/**
- * `execute` has its number in `session`, because 0.4.0 rejects it with a `seq` or an unknown field, and a proxy may
- * drop a header.
- */
+/** Clients send the number of an `execute` as part of `session`. */
 const EXECUTE_SESSION = /^(execute:.+):(\d+)$/;
 /** Tags add levels to the deepest value that can be stored, and so does the request around it. */
 const DEPTH_MAX = 4 * LIMITS.valueDepthMax;

@@ -100,7 +100,7 @@ export class WatchStream {
       try {
         next = this.#nextText();
       } catch (error) {
-        // Without a line break, so that a 0.4.0 client drops it instead of taking it for an event.
+        // Clients recognize an error by its `!`, and by the missing line break at the end of the response.
         return this.#write(`${chunk}!${escapeLineBreaks(failureText(forClient(error)).trim())}`);
       }
       chunk += next ?? "";

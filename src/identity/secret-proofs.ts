@@ -29,7 +29,7 @@ interface Stream {
  *
  * A node accepts every form of every secret in its list. It proves its first secret as typed, until the peer proves a
  * different one. After a rejection, the next dial tries the next choice. Two nodes can therefore connect if they have
- * any secret in common, and a 0.1.0 peer eventually gets the only form that it accepts.
+ * any secret in common.
  */
 export class SecretProofs {
   readonly #selfId: PeerId;

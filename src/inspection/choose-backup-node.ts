@@ -1,6 +1,5 @@
 import { UniqueId } from "../identity/index.ts";
 import { checkAnyAnswered, finalFailureOf, membersIn, ReadError } from "./collection-reader.ts";
-import { REFUSAL } from "./frames.ts";
 import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
 import { BackupError, RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
@@ -15,8 +14,6 @@ export interface BackupNode {
   /** For a backup of all groups: those that the node has closed since its report. */
   readonly closedGroups: readonly string[];
 }
-
-const TOO_OLD = "runs a version before 0.7.0: back up on its host, with `--data-dir`";
 
 /**
  * Finds a node that has all wanted groups, and proves that this client may read each of them.
@@ -46,17 +43,18 @@ export async function chooseBackupNode(
   const nameOf = nodeNames(survey);
   const reasons: string[] = [];
   for (const { id } of rankNodes(surveyor, reports, wanted)) {
-    const link = surveyor.visitOf(id);
-    const backup = link && new RemoteBackup(link, options);
+    let backup: RemoteBackup | undefined;
     try {
-      if (backup === undefined) throw new VisitError("silent", "does not answer any more");
+      const link = surveyor.visitOf(id);
+      if (link === undefined) throw new VisitError("silent", "does not answer any more");
+      backup = new RemoteBackup(link, options);
       const closedGroups = await proveAll(backup, wanted, labels);
       if (backup.groups.length === 0) throw new VisitError("silent", `has closed ${closedGroups.join(", ")}`);
       return { name: nameOf(id), backup, otherGroups, closedGroups };
     } catch (cause) {
       backup?.close();
       if (!(cause instanceof VisitError)) throw cause;
-      reasons.push(`${nameOf(id)} ${cause.code === REFUSAL.noAnswer ? TOO_OLD : cause.message}`);
+      reasons.push(`${nameOf(id)} ${cause.message}`);
     }
   }
   const spread = `no node has all of ${wanted.map((id) => labels.get(id)).join(", ")}: pass one node as \`--at\``;

@@ -355,7 +355,7 @@ test("nodes with the same name get their port, or a short id if the ports are eq
   equal(clusterStatusAt((at) => `10.0.0.${at}:7000`)[1], `web#${idOf("ada").slice(0, 10)}`);
 });
 
-test("a dead voter is not said to be back when it is replaced, or when a node of 0.2.0 loses its quorum", () => {
+test("a dead voter is not said to be back when it is replaced", () => {
   const event = (type: string, code: string, key: string, atMs: number) => ({
     type,
     code,
@@ -363,21 +363,14 @@ test("a dead voter is not said to be back when it is replaced, or when a node of
     atMs,
     group: hash("orders"),
   });
-  const history = (view: GroupReport, ...later: ReturnType<typeof event>[]): readonly string[] => {
-    const events = [
-      event("began", "voter-lost", idOf("cyd"), 0),
-      ...later,
-      event("over", "voter-lost", idOf("cyd"), 9_000),
-    ];
+  const history = (view: GroupReport): readonly string[] => {
+    const events = [event("began", "voter-lost", idOf("cyd"), 0), event("over", "voter-lost", idOf("cyd"), 9_000)];
     return clusterStatusOf(survey([{ ...report("ada", [view]), events }]))
       .events.map(({ message }) => message)
       .slice(1);
   };
   deepEqual(history(orders([])), ["cyd is back"]);
   deepEqual(history(orders([], { voterIds: ids("ada", "bob") })), ["cyd was replaced or removed"]);
-  deepEqual(history(orders(["bob", "cyd"]), event("began", "no-quorum", "", 9_000)), [
-    "ada: the group lost its quorum",
-  ]);
 });
 
 test("a problem names a node as the tables do", () => {
@@ -389,7 +382,7 @@ test("a problem names a node as the tables do", () => {
   equal(problems[0]?.message, "group `vm` lacks `vm:70` at [::1]:70, `vm:700` at [::1]:700; `vm` at other:1");
 });
 
-test("under a 0.6.0 leader, the version comes from newer members, and the time of the switch is unknown", () => {
+test("if the leader reports no version, it comes from other members, and the time of the switch is unknown", () => {
   const leader = report("ada", [orders([])]);
   equal(clusterStatusOf(survey([leader])).groups[0]?.version, undefined);
   const newer = report("bob", [orders([], { version: 2, pendingVersion: { version: 3, waitsFor: [], inMs: 5 } })]);

@@ -121,7 +121,7 @@ export interface NodeSummary {
   readonly diskFreeBytes: number | null;
   /** The version of mosaik. */
   readonly software: string | null;
-  /** Missing if the node did not answer, or is older than 0.9.0. */
+  /** Missing if the node did not answer. */
   readonly tags?: readonly string[];
   /** Missing if the node has no zone, or did not answer. */
   readonly zone?: string;
@@ -133,9 +133,7 @@ export interface MembershipSummary {
   /** The id of the group. */
   readonly id: string;
   readonly role: RoleSummary;
-  /**
-   * Only with the role `follows`: true for an observer, false for a learner. Missing if the node is older than 0.9.0.
-   */
+  /** Only with the role `follows`: true for an observer, false for a learner. */
   readonly isObserver?: boolean;
 }
 
@@ -158,7 +156,6 @@ const LOST = { isLost: true, isElecting: false, votersConnected: 0 } as const;
 
 /** Nodes notice one event at different times. */
 const SAME_EVENT_MS = 15_000;
-const SAME_CHECK_MS = 100;
 const EVENTS_MAX = 256;
 
 /** Clocks that differ by less are taken as equal, so that a time stays the same in each status. */
@@ -316,12 +313,9 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
   };
 }
 
-/** True for a reachable voter whose disk is full or stuck. A node before 0.12.0 reports that only as a problem. */
-function cannotStore({ by, view }: View, { voterIds = [], missingIds = [] }: GroupReport): boolean {
-  if (missingIds.includes(by.id)) return false;
-  const isOfDisk = ({ code, group }: ReportedProblem): boolean =>
-    group === view.id && (code === "storage-full" || code === "storage-stuck");
-  return view.cannotStore === true || (voterIds.includes(by.id) && by.problems.some(isOfDisk));
+/** True for a reachable voter whose disk is full or stuck. */
+function cannotStore({ by, view }: View, { missingIds = [] }: GroupReport): boolean {
+  return view.cannotStore === true && !missingIds.includes(by.id);
 }
 
 function rolesOf(
@@ -484,9 +478,7 @@ function eventsOf(
   isShown: (event: ReportedEvent) => boolean,
 ): readonly EventSummary[] {
   const all = reports.flatMap((by) =>
-    by.events
-      .filter((event) => isShown(event) && !isFalseReturn(event, by.events))
-      .map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })),
+    by.events.filter(isShown).map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })),
   );
   const voters = new Map(viewsOf(reports).map(([id, views]) => [id, mostCredible(views)?.view.voterIds ?? []]));
   /** `voter-lost` also ends when a dead voter loses its vote. */
@@ -516,14 +508,6 @@ function eventsOf(
     events.push({ atMs, type, code: code ?? null, message, group });
   }
   return events.slice(-EVENTS_MAX);
-}
-
-/** When a group stops, version 0.2.0 reports that its lost voters have returned, in the same check. */
-function isFalseReturn({ type, code, group, atMs }: ReportedEvent, events: readonly ReportedEvent[]): boolean {
-  const isStop = (one: ReportedEvent): boolean =>
-    one.type === "began" && (one.code === "no-quorum" || one.code === "no-candidate") && one.group === group;
-  if (type !== "over" || code !== "voter-lost") return false;
-  return events.some((one) => isStop(one) && atMs >= one.atMs && atMs - one.atMs < SAME_CHECK_MS);
 }
 
 function eventText({ type, code, key = "", leader }: ReportedEvent, names: Names): string {

@@ -21,12 +21,12 @@ export type ReadItem = ReturnType<typeof readItem>;
 const sentJob = object({
   state: text,
   key: optional(text),
-  /** Sent only if the request names the job, or is a search. Since 0.11.0. */
+  /** Sent only if the request names the job, or is a search. */
   idempotencyKey: optional(text),
   priority: optionalFinite,
   attempts: number,
   worker: optional(text),
-  /** Sent if the member knows it, even after that node has stopped. Since 0.12.0. */
+  /** Sent if the member knows it, even after that node has stopped. */
   workerName: optional(text),
   addedAtMs: number,
   dueAtMs: number,
@@ -45,7 +45,6 @@ const sentJob = object({
   ),
   progress: optionalBase64,
   result: optionalBase64,
-  /** Since 0.12.0. */
   waits: optional(
     object({
       /** The earlier job of its `key`. */
@@ -99,21 +98,18 @@ export const readCollection = object({
   kind: optional(text),
   /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
   position: number,
-  /** The incarnation of the group. Positions can be compared only within one. Undefined if the member runs 0.2.0. */
+  /** The incarnation of the group. Positions can be compared only within one. */
   history: optional(text),
   /** The number of all items. There are fewer `items` if they did not fit in one answer. */
   size: number,
   items: list(readItem),
-  /**
-   * How the member has defined the collection. Without `kind` if it has not opened it. Undefined if the member runs
-   * 0.2.0.
-   */
+  /** How the member has defined the collection. Without `kind` if it has not opened it. */
   opened: optional(object({ kind: optional(text), hasCodec: optional(boolean), keepDoneMs: optional(number) })),
   /** Set for a queue, and in the answer to any request for a page of jobs. */
   queue: optional(queueReport),
-  /** The number of all schedules, in the answer to a request for a page of them. Undefined if the member runs 0.3.0. */
+  /** The number of all schedules, in the answer to a request for a page of them. */
   schedules: optional(number),
-  /** The number of all jobs that a search has found. Undefined if the member is older than 0.11.0. */
+  /** The number of all jobs that a search has found. */
   matched: optional(number),
 });
 

@@ -1,6 +1,6 @@
 /**
  * A search for jobs is sent as a request for a page: its `key` is the jobs' key, and its `state` holds the other
- * filters. Since 0.11.0. An older member answers without `matched`, which is how a reader recognizes it.
+ * filters.
  */
 import type { ReadRequest } from "./frames.ts";
 

@@ -48,7 +48,7 @@ test("questions have these bytes, since nodes of other versions read them", () =
   }
 });
 
-test("a question of 0.9.0 asks for no hidden group, and a question has a limited number of whole proofs", () => {
+test("a question without proofs asks for no hidden group, and a question has a limited number of whole proofs", () => {
   deepEqual(decodeQuestion(Buffer.from("0104ac02", "hex")), { id: 1, topic: TOPIC.events, since: 300 });
   for (const groupProofs of [Array(LIMITS.inspectorGroupSecretsMax + 1).fill(PROOF), [PROOF.subarray(1)]])
     throws(() => decodeQuestion(encodeQuestion({ id: 1, topic: TOPIC.report, since: 0, groupProofs })), DecodeError);

@@ -13,7 +13,7 @@ import {
   type ValueOf,
 } from "../wire/index.ts";
 
-/** The protocol that inspection clients use to query a node. Since 0.2.0. */
+/** The protocol that inspection clients use to query a node. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
 
 const TOKEN_BYTES_MAX = 64;
@@ -39,9 +39,9 @@ export const INSPECTION_FRAMES = {
   }),
   /** See `encodeShown`. It wraps a discovery frame, and its size is limited as a whole. */
   tickets: { kind: 19 },
-  /** Asks a relay for a circuit to this peer. Since 0.3.0. */
+  /** Asks a relay for a circuit to this peer. */
   circuit: extensible(20, peer),
-  /** A relay's answer to a request for a circuit. Since 0.3.0. */
+  /** A relay's answer to a request for a circuit. */
   grant: extensible(21, {
     target: peer,
     /** Empty if the request is denied. */
@@ -69,16 +69,13 @@ export const TOPIC = {
   history: 5,
   /** The content of a collection. The question has a `ReadRequest`. */
   content: 6,
-  /**
-   * Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. Since
-   * 0.3.0.
-   */
+  /** Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. */
   jobs: 7,
-  /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. Since 0.5.0. */
+  /** Plans or runs the recovery of an in-memory group. The question has a `RecoveryRequest`. */
   recovery: 8,
-  /** A step of a backup. The question has a `BackupRequest`, and the answer is a `BackupAnswer`. Since 0.7.0. */
+  /** A step of a backup. The question has a `BackupRequest`, and the answer is a `BackupAnswer`. */
   backup: 9,
-  /** The soonest timers of a state machine. The question has a `TimersRequest`. Since 0.11.0. */
+  /** The soonest timers of a state machine. The question has a `TimersRequest`. */
   timers: 10,
 } as const;
 
@@ -90,15 +87,15 @@ export const REFUSAL = {
   notProved: 403,
   /** The node does not know the topic. */
   noAnswer: 404,
-  /** The group keeps its data on disk, so only an operator on such a host may recover it. Since 0.5.0. */
+  /** The group keeps its data on disk, so only an operator on such a host may recover it. */
   onDisk: 405,
-  /** The group is a SQLite database, so it has no collections. Since 0.5.0. */
+  /** The group is a SQLite database, so it has no collections. */
   database: 406,
   /** The group runs a custom state machine, so it has no collections. */
   noCollections: 409,
   /** The node is not in the group, or does not have the backup that a request refers to. */
   notHere: 410,
-  /** The state machine has no `onTimer`. Since 0.11.0. */
+  /** The state machine has no `onTimer`. */
   noTimers: 412,
   tooLarge: 413,
   /** The member cannot serve reads now, or could not confirm that it has all writes. */
@@ -116,7 +113,7 @@ export interface Question {
   readonly since: number;
   /**
    * Only for `TOPIC.report`, `TOPIC.events` and `TOPIC.history`: asks for the hidden groups that the client could
-   * observe, with a proof of each group secret that it has. Since 0.10.0.
+   * observe, with a proof of each group secret that it has.
    */
   readonly groupProofs?: readonly Uint8Array[] | undefined;
   /** Only for `TOPIC.content` and `TOPIC.jobs`. */
@@ -145,14 +142,11 @@ export interface BackupRequest extends Pick<ReadRequest, "group" | "proof"> {
    * stored.
    */
   readonly step: (typeof BACKUP_STEPS)[number];
-  /** Only for the step `revision`: the interval of the backups. Since 0.8.0. */
+  /** Only for the step `revision`: the interval of the backups. */
   readonly intervalMs?: number | undefined;
-  /**
-   * Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. Since
-   * 0.9.0.
-   */
+  /** Only for the step `start` of a state machine with `emits`: the client keeps it consistent with its queues. */
   readonly knowsEmits?: boolean | undefined;
-  /** Only for the step `complete`: a different service writes to the same series. Since 0.9.0. */
+  /** Only for the step `complete`: a different service writes to the same series. */
   readonly hasConflict?: boolean | undefined;
   /** Only for the step `outbox`. */
   readonly outbox?: { readonly action: (typeof OUTBOX_ACTIONS)[number]; readonly id: string } | undefined;

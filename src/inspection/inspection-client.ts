@@ -55,7 +55,7 @@ export type InspectionFailure =
   | "not-admitted"
   /** The node is in a different network. */
   | "network"
-  /** The node runs 0.1.0, or has `inspection: false`. */
+  /** The node has `inspection: false`. */
   | "cannot-be-asked"
   /** Another node has its address now, as after a restart without `dataDir`. */
   | "replaced"
@@ -399,8 +399,7 @@ function visitError(cause: unknown, hasSecret: boolean): VisitError {
     return new VisitError("refused", `rejects inspection clients: ${code} ${reason}`, cause);
   }
   if (cause instanceof DialError && cause.failure === "alpn-refused") {
-    const why = "runs an older version, or has `inspection: false`";
-    return new VisitError("cannot-be-asked", `cannot be queried: it ${why}`, cause);
+    return new VisitError("cannot-be-asked", "cannot be queried: it has `inspection: false`", cause);
   }
   if (cause instanceof DialError && cause.failure === "handshake-failed") {
     return new VisitError("refused", "is not a mosaik node", cause);

@@ -26,7 +26,7 @@ export type LockReport = ReturnType<typeof lockReport>;
 const lockReport = object({
   /** The name of the locks that it belongs to. */
   collection: text,
-  /** As text, and shortened if it is long. Version 0.2.0 does not report it. */
+  /** As text, and shortened if it is long. */
   key: optional(text),
   /** The id of the peer that holds it. Of several holders the first one. */
   holder: peerId,
@@ -55,11 +55,9 @@ export const queueReport = object({
   isPaused: boolean,
   /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
   oldestWaitingMs: optional(number),
-  /**
-   * The items of followed lists that are not yet jobs. Undefined if it follows none, or the node is older than 0.9.0.
-   */
+  /** The items of followed lists that are not yet jobs. Undefined if it follows none. */
   lag: optional(number),
-  /** Only while the queue stands still, and only in a node's report. Since 0.12.0. */
+  /** Only while the queue stands still, and only in a node's report. */
   stall: optional(
     object({
       lengthMs: number,
@@ -108,7 +106,7 @@ const databaseReport = object({
   bytes: number,
   /** Only while this member is copying the file from another one. */
   copy: optional(object({ bytes: number, totalBytes: number })),
-  /** Only while a transaction holds the writer lock. See `WriterLockStats`. Since 0.12.0. */
+  /** Only while a transaction holds the writer lock. See `WriterLockStats`. */
   writerLock: optional(object({ holder: optional(peerId), heldMs: number, waiters: list(peerId), waiting: number })),
 });
 
@@ -141,48 +139,44 @@ const groupReport = object({
   voters: number,
   /** Only two members may vote, so a single failure can stop the group. */
   isPair: optional(boolean),
-  /** This member votes, but its disk is full or stuck. Since 0.12.0. */
+  /** This member votes, but its disk is full or stuck. */
   cannotStore: optional(boolean),
   votersConnected: number,
   name: optional(text),
-  /** Since 0.9.0. */
   isObserver: optional(boolean),
   term: optional(number),
   leader: optional(text),
-  /** The member is not online, but its group has a leader that serves. Since 0.10.0. */
+  /** The member is not online, but its group has a leader that serves. */
   isCatchingUp: optional(boolean),
   /** The ids of the voters. */
   voterIds: optional(texts),
   /** The ids of the voters that this member cannot reach. */
   missingIds: optional(texts),
-  /** A new node has the address or the name of a missing voter. Since 0.12.0. */
+  /** A new node has the address or the name of a missing voter. */
   hasReplacedVoter: optional(boolean),
   /** Commands that this member applied. */
   position: optional(number),
   /** Commands applied in a second, over the last half minute. */
   perSecond: optional(number),
-  /** Each is undefined if there is nothing to report. Since 0.12.0. */
+  /** Each is undefined if there is nothing to report. */
   calls: optional(callsReport),
   instability: optional(instabilityReport),
   /** Only on the leader: committed log entries that the slowest reachable voter has not acknowledged yet. */
   lag: optional(number),
   /** Undefined if the group runs a custom state machine. */
   collections: optional(collectionsReport),
-  /** Only for a SQLite database. Since 0.5.0. */
+  /** Only for a SQLite database. */
   database: optional(databaseReport),
-  /** The timers that are set. Only for a state machine with `onTimer`. Since 0.10.0. */
+  /** The timers that are set. Only for a state machine with `onTimer`. */
   timers: optional(number),
-  /** The state machine version that the group uses. Since 0.7.0. */
+  /** The state machine version that the group uses. */
   version: optional(number),
-  /**
-   * The first of the `requiredCommandCount` commands that a build must have. Both are present with `version`, since
-   * 0.11.0.
-   */
+  /** The first of the `requiredCommandCount` commands that a build must have. Both are present with `version`. */
   requiredCommands: optional(texts),
   requiredCommandCount: optional(number),
   /**
    * A newer version that some member has. Only the leader's `waitsFor` and `inMs` count, because it decides on the
-   * switch. Since 0.7.0.
+   * switch.
    */
   pendingVersion: optional(object({ version: number, waitsFor: list(peerId), inMs: optional(number) })),
 });
@@ -201,7 +195,7 @@ const peerReport = object({
   hasRelayLink: optional(boolean),
   /** The relays that carry links between the reporting node and this peer. */
   relayedBy: optional(list(peerId)),
-  /** The two nodes have a direct connection through their NATs. Since 0.10.0. */
+  /** The two nodes have a direct connection through their NATs. */
   isPunched: optional(boolean),
 });
 
@@ -256,7 +250,6 @@ const serviceReport = object({
   inFlight: number,
   /** Calls that wait for a server. Always 0 on a server. */
   queued: number,
-  /** Version 0.3.0 does not report it. */
   recent: optional(recentCallsReport),
 });
 
@@ -305,9 +298,7 @@ export const readReport = object({
   name: text,
   addresses: texts,
   isRelay: optional(boolean),
-  /** Since 0.9.0. */
   tags: optional(texts),
-  /** Since 0.10.0. */
   zone: optional(text),
   /** The version of mosaik. */
   software: text,
@@ -319,10 +310,7 @@ export const readReport = object({
   /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),
   problems: list(reportedProblem),
-  /**
-   * Problems that do not change the verdict. They are separate because clients before 0.4.0 count every unknown code in
-   * `problems`.
-   */
+  /** Problems that do not change the verdict. */
   advisories: optional(list(reportedProblem)),
   groups: list(groupReport),
   /** Other nodes that this one knows, including unreachable voters of its groups. */
@@ -333,10 +321,7 @@ export const readReport = object({
    */
   streams: optional(list(streamReport)),
   streamCount: optional(number),
-  /**
-   * The first services of `serviceCount`, once for each role that the node has in them. Version 0.2.0 reports neither
-   * field.
-   */
+  /** The first services of `serviceCount`, once for each role that the node has in them. */
   services: optional(list(serviceReport)),
   serviceCount: optional(number),
   /** Undefined if the network has no `require` on this node. */

@@ -128,7 +128,6 @@ export class RemoteRecovery {
       const final = finalFailureOf(cause);
       if (final !== undefined) throw new ReadError(final, cause.message);
       if (cause.code === REFUSAL.onDisk) throw new ReadError("not-read", ON_DISK);
-      if (cause.code === REFUSAL.noAnswer) return "runs a version before 0.5.0: call `group.recover()` in its process";
       return cause.message;
     }
   }

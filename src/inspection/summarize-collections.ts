@@ -53,7 +53,7 @@ export function summarizeCollections(
   };
 }
 
-/** A member that has restarted, or runs 0.11.0, does not know of a stall, so each queue gets the longest one reported. */
+/** A member that has restarted does not know of a stall, so each queue gets the longest one reported. */
 function withStalls(
   queues: readonly QueueReport[],
   views: readonly MemberView[],

@@ -48,8 +48,8 @@ export function summarizeDatabase(
 }
 
 /**
- * Each member counts its own waiting calls. For a node that has not, such as one that runs 0.11.0, its slots in the
- * lock's queue count instead.
+ * Each member counts its own waiting calls. For a node that has not answered, its slots in the lock's queue count
+ * instead.
  */
 function summarizeWriterLock(
   members: readonly MemberView[],

@@ -19,8 +19,7 @@ export interface ServiceSummary {
   /** Calls that wait at their callers for a server. */
   readonly queued: number;
   /**
-   * Calls per second in the last half minute, and those that failed or got no answer in time. Null if all its nodes run
-   * 0.3.0.
+   * Calls per second in the last half minute, and those that failed or got no answer in time. Null if no node reports them.
    */
   readonly perSecond: number | null;
   readonly failedPerSecond: number | null;

@@ -1,6 +1,6 @@
 import type { GroupReport } from "./node-report-schema.ts";
 
-/** The calls that ended in the last minute. Nodes before 0.12.0 report none. */
+/** The calls that ended in the last minute. */
 export interface CallsSummary {
   readonly count: number;
   readonly failed: number;

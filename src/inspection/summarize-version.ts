@@ -1,15 +1,9 @@
 import type { GroupReport } from "./node-report-schema.ts";
 
 export interface VersionSummary {
-  /**
-   * The state machine version that the group uses. Missing if the group is hidden or has not formed, or if all nodes
-   * are older than 0.7.0.
-   */
+  /** The state machine version that the group uses. Missing if the group is hidden or has not formed. */
   readonly version?: number;
-  /**
-   * The commands that a build must have, out of `requiredCommandCount`. Both are missing without `version`, or if all
-   * members that answered are older than 0.11.0.
-   */
+  /** The commands that a build must have, out of `requiredCommandCount`. Both are missing without `version`. */
   readonly requiredCommands?: readonly string[];
   readonly requiredCommandCount?: number;
   /** Only while some member has a newer version. */

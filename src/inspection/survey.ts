@@ -2,7 +2,7 @@ import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { PeerId, Secret } from "../identity/index.ts";
 import { parsePeerAddress } from "../transport/index.ts";
 import { type ReportedEvent, readEvents } from "./event-schema.ts";
-import { TOPIC } from "./frames.ts";
+import { REFUSAL, TOPIC } from "./frames.ts";
 import { type GroupHistory, readHistory } from "./history-codec.ts";
 import {
   type InspectionClient,
@@ -19,6 +19,8 @@ import { repeatWhileBusy } from "./repeat-while-busy.ts";
 const DIRECT_HEAD_START_MS = 500;
 /** The least time for a relayed query, which takes about twice as many round trips over two hops. */
 const RELAYED_GRACE_MS = 2_000;
+/** Versions 0.1 to 0.11 answer some requests wrongly or not at all. */
+const UNSUPPORTED_SOFTWARE = /^0\.(\d|1[01])\./;
 const LOOPBACK = /^(127\.|\[::1\])/;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
@@ -111,6 +113,7 @@ export class Surveyor {
   /** The node that answered at each configured address. A link only knows its IP address, not the host name. */
   readonly #found = new Map<string, PeerId>();
   readonly #tried = new Set<string>();
+  #reports: ReadonlyMap<string, ReceivedReport> = new Map();
   #endUs = 0;
 
   constructor(options: SurveyorOptions) {
@@ -131,15 +134,22 @@ export class Surveyor {
     );
   }
 
-  /** The open link to a node that sent a report. Must not be used while a survey is in flight. */
+  /**
+   * The open link to a node that sent a report. Must not be used while a survey is in flight.
+   *
+   * @throws VisitError if the node's release is too old for further requests
+   */
   visitOf(id: string): InspectionLink | undefined {
+    const software = this.#reports.get(id)?.software ?? "";
+    if (UNSUPPORTED_SOFTWARE.test(software)) {
+      const message = `runs mosaik ${software}, which is too old for this command: upgrade it, or use the \`mosaik\` command of its release`;
+      throw new VisitError("refused", message, undefined, REFUSAL.noAnswer);
+    }
     const visit = this.#visits.get(id);
     return visit?.isOpen === true ? visit : undefined;
   }
 
-  /**
-   * Must not be called again before it ends. So no node has more than one question of this inspector.
-   */
+  /** Must not be called again before it ends. So no node has more than one question of this inspector. */
   async poll(options: SurveyRoundOptions = {}): Promise<Survey> {
     for (const [id, visit] of this.#visits) if (!visit.isOpen) this.#visits.delete(id);
     this.#endUs = this.#options.env.clock.monotonicUs() + (options.leftMs ?? this.#options.timeoutMs) * 1_000;
@@ -147,6 +157,7 @@ export class Surveyor {
     const round = new Round(this.#options, kept, options);
     await round.run();
     const { reports, unasked, leftOut } = round;
+    this.#reports = reports;
     const atMs = this.#options.env.clock.wallMs();
     return { atMs, reports: [...reports.values()], unasked: [...unasked.values()], leftOut };
   }

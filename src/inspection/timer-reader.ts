@@ -8,12 +8,10 @@ import { VisitError } from "./inspection-client.ts";
 import { nodeNames } from "./node-names.ts";
 import type { ReceivedReport, Surveyor } from "./survey.ts";
 
-const TOO_OLD = "runs a version before 0.11.0, which cannot list timers: upgrade it";
-
 type Request = Omit<TimersRequest, "group" | "proof">;
 
 /** Why no member has listed the timers, if asking again would not help. */
-export type NoTimerList = { readonly failure: "no-timers" | "too-old"; readonly message: string };
+export type NoTimerList = { readonly failure: "no-timers"; readonly message: string };
 
 /** Reads timers from the first member of a group that can list them. */
 export class TimerReader {
@@ -58,9 +56,9 @@ export class TimerReader {
       const nameOf = nodeNames(survey);
       const message = Array.from(failures, ([id, error]) => `${nameOf(id)} ${reasonOf(error)}`).join("; ");
       const codes = Array.from(failures.values(), ({ code }) => code);
-      if (codes.every((code) => code === REFUSAL.noTimers || code === REFUSAL.noAnswer))
-        return { failure: codes.includes(REFUSAL.noTimers) ? "no-timers" : "too-old", message };
-      if (leftMs() <= AGAIN_MS) throw new ReadError("not-read", message);
+      const isFinal = codes.every((code) => code === REFUSAL.noTimers || code === REFUSAL.noAnswer);
+      if (isFinal && codes.includes(REFUSAL.noTimers)) return { failure: "no-timers", message };
+      if (isFinal || leftMs() <= AGAIN_MS) throw new ReadError("not-read", message);
       await new Promise<void>((resolve) => this.#env.after(AGAIN_MS, resolve));
     }
   }
@@ -81,6 +79,5 @@ export class TimerReader {
 }
 
 function reasonOf({ code, message }: VisitError): string {
-  if (code === REFUSAL.noTimers) return "runs no state machine with `onTimer` in it";
-  return code === REFUSAL.noAnswer ? TOO_OLD : message;
+  return code === REFUSAL.noTimers ? "runs no state machine with `onTimer` in it" : message;
 }

@@ -21,7 +21,7 @@ export interface LeavePlan {
   readonly network: string;
   readonly groups: readonly GroupDeparture[];
   /**
-   * Since 0.10.0. The ids of the groups that the node has on disk but has not joined, and so cannot leave. Missing if
+   * The ids of the groups that the node has on disk but has not joined, and so cannot leave. Missing if
    * there are none.
    */
   readonly unjoinedStores?: readonly string[];

@@ -39,17 +39,17 @@ export interface OperatorRequest {
   readonly node?: string | undefined;
   /** For `recover`: proceed even if no node could confirm that the other voters are gone. */
   readonly isForced?: boolean;
-  /** How long the operator waits for a response. `lead` and `remove` give the group at least this long. Since 0.4.0. */
+  /** How long the operator waits for a response. `lead` and `remove` give the group at least this long. */
   readonly timeoutMs?: number | undefined;
-  /** For the SQL tasks: a pipeline request of libsql's protocol. The answer's bytes are its response. Since 0.6.0. */
+  /** For the SQL tasks: a pipeline request of libsql's protocol. The answer's bytes are its response. */
   readonly body?: string;
-  /** For `control-outbox`, which validates it. Since 0.7.0. */
+  /** For `control-outbox`, which validates it. */
   readonly outbox?: unknown;
-  /** The interval of continuous backups. For `read-revision` since 0.8.0, and for `backup` since 0.12.0. */
+  /** The interval of continuous backups. For `read-revision` and `backup`. */
   readonly intervalMs?: number;
-  /** For `backup`: see `checkBackupClient`. Since 0.9.0. */
+  /** For `backup`: see `checkBackupClient`. */
   readonly knowsEmits?: boolean;
-  /** For `complete-backup`: see `completeBackup`. Since 0.9.0. */
+  /** For `complete-backup`: see `completeBackup`. */
   readonly hasConflict?: boolean;
 }
 

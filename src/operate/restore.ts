@@ -18,7 +18,7 @@ export interface FoundGroup {
   readonly hasBegun: boolean;
   /** The node has a backup of the group already. It looks every few seconds whether there is another one. */
   readonly isRestoring: boolean;
-  /** Undefined if the node has not joined the group. Since 0.5.0. */
+  /** Undefined if the node has not joined the group. */
   readonly isDatabase?: boolean | undefined;
 }
 

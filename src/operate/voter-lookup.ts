@@ -16,14 +16,14 @@ export interface Voters {
 export interface VoterReport {
   readonly id: PeerId;
   readonly name: string;
-  /** The name, with a port or a short id if several voters share it. Nodes of version 0.2.0 do not send it. */
+  /** The name, with a port or a short id if several voters share it. */
   readonly label?: string | undefined;
   readonly address?: string | undefined;
   readonly isThisNode: boolean;
   readonly isConnected: boolean;
   /** The wall clock at the last sign of life of a voter that is not connected. */
   readonly heardMs?: number | undefined;
-  /** What a new node has of a voter that is not connected. `identity`: it has a different store. Since 0.12.0. */
+  /** What a new node has of a voter that is not connected. `identity`: it has a different store. */
   readonly newNodeHas?: "address" | "name" | "identity" | undefined;
   /** The last entry of its log, if it is connected. */
   readonly last?: { readonly index: number; readonly term: number } | undefined;

@@ -150,7 +150,7 @@ class Attempt<Saved> {
       this.#marks.set(group, after);
       throw inconsistent(
         `the outbox of \`${sender}\` kept delivering to \`${group}\` during the backup, so writes would lose their jobs: ` +
-          `upgrade any member that runs 0.6.0, and back up from a node that may write to \`${group}\``,
+          `back up from a node that may write to \`${group}\``,
       );
     }
   }

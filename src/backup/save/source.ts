@@ -9,7 +9,7 @@ export interface BackupSource {
   controlOutbox(group: string, request: OutboxRequest): Promise<DeliveryMarks>;
   /** Yields a group's backup, whose content is fixed once the first byte has arrived. */
   read(group: string): AsyncGenerator<Uint8Array, BackupSummary, void>;
-  /** Runs the node's `readRevision`. Undefined if the node cannot tell, or is older than 0.8.0. */
+  /** Runs the node's `readRevision`. Undefined if the node cannot tell. */
   readRevision(group: string, intervalMs: number): Promise<string | undefined>;
   /**
    * Reports that the backups of these groups are stored.

@@ -31,8 +31,6 @@ interface ReadQueue {
   readonly queue: QueueReport;
   readonly content: ReadCollection;
   readonly jobs: readonly ShownJob[];
-  /** The members that are too old, if none gave a complete answer. */
-  readonly outdated: readonly string[];
 }
 
 export async function listJobs(call: JobsCall, group: string, name: string): Promise<number> {
@@ -46,7 +44,7 @@ export async function listJobs(call: JobsCall, group: string, name: string): Pro
   const limit = integerOf("limit", values.limit, isPaged ? 20 : 5, 1, LIMIT_MAX);
   const { queue, content, jobs } = await (filters === undefined
     ? readQueue(call, group, name, { key: undefined, page: { state: state ?? "", offset, limit } })
-    : searchQueue(call, group, name, { ...filters, state, offset, limit }));
+    : readQueue(call, group, name, { key: undefined, search: { ...filters, state, offset, limit } }));
   const { matched } = content;
   const total = matched ?? (state === undefined ? content.size : queue.counts[state]);
   const left = Math.max(0, total - offset - jobs.length);
@@ -79,19 +77,6 @@ async function filtersIn(
   return { key, hashOfName: idempotencyKeyOfName(group, queue, text), hash };
 }
 
-/** @throws `CliFailure` as `readQueue`, or if every member would ignore the filters */
-async function searchQueue(call: JobsCall, group: string, name: string, search: JobSearch): Promise<ReadQueue> {
-  const read = await readQueue(call, group, name, { key: undefined, search }, ({ matched }) => matched !== undefined);
-  if (read.outdated.length === 0) return read;
-  const { outdated } = read;
-  throw new CliFailure(EXIT.no, "command-unsupported", tooOldText(outdated, "search for jobs"), { outdated });
-}
-
-function tooOldText(nodes: readonly string[], task: string): string {
-  const subject = `${oneLine(nodes.join(", "))} ${nodes.length === 1 ? "is" : "are"}`;
-  return `${subject} too old to ${task}: upgrade a member of the group to mosaik 0.11.0 or later`;
-}
-
 export async function listSchedules(call: JobsCall, group: string, name: string): Promise<number> {
   const { values, output } = call;
   const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
@@ -100,12 +85,8 @@ export async function listSchedules(call: JobsCall, group: string, name: string)
     key: undefined,
     page: { state: "schedules", offset, limit },
   });
-  if (content.schedules === undefined) {
-    const text = "the member that answered cannot list schedules: upgrade all members to mosaik 0.4.0";
-    throw new CliFailure(EXIT.no, "command-unsupported", text);
-  }
   const schedules = content.items.map(({ key, lastAtMs = 0 }) => ({ id: String(key), lastAtMs }));
-  const left = Math.max(0, content.schedules - offset - schedules.length);
+  const left = Math.max(0, (content.schedules ?? 0) - offset - schedules.length);
   const nextOffset = left === 0 ? undefined : offset + schedules.length;
   const rows = schedules.map(({ id, lastAtMs }) => [id, new Date(lastAtMs).toJSON() ?? String(lastAtMs)]);
   output.print({ schedules, nextOffset }, rows.length === 0 ? "no schedules" : table([["ID", "LAST TIME"], ...rows]));
@@ -113,16 +94,13 @@ export async function listSchedules(call: JobsCall, group: string, name: string)
   return EXIT.done;
 }
 
-/** A member that runs 0.11.0 does not say what a job waits for, and one that has just started knows no stopped worker. */
-function hasDetails({ items }: ReadCollection): boolean {
-  return items.every(
-    ({ job }) => job?.waits !== undefined && (job.worker === undefined || job.workerName !== undefined),
-  );
+/** A member that has just started does not know the name of a worker that has stopped. */
+function namesWorkers({ items }: ReadCollection): boolean {
+  return items.every(({ job }) => job?.worker === undefined || job.workerName !== undefined);
 }
 
 export async function showJob(call: JobsCall, group: string, name: string, id: string): Promise<number> {
-  const hasKey = ({ items }: ReadCollection): boolean => items.every(({ job }) => job?.idempotencyKey !== undefined);
-  const { jobs, outdated } = await readQueue(call, group, name, { key: id }, hasKey, hasDetails);
+  const { jobs } = await readQueue(call, group, name, { key: id }, namesWorkers);
   const [job] = jobs;
   if (job === undefined) {
     const text = `job not found in \`${group}/${name}\`: check the ID. Ended jobs are only kept for a while`;
@@ -159,14 +137,12 @@ export async function showJob(call: JobsCall, group: string, name: string, id: s
   // Every line of the stack is indented, so that none can pose as a field.
   const stack =
     failure?.stack?.split("\n").map((line, at) => `${(at === 0 ? "stack" : "").padEnd(LABEL_WIDTH)}${line}`) ?? [];
-  const isOutdated = outdated.length > 0;
-  call.output.print({ ...job, outdated: isOutdated ? outdated : undefined }, [...lines, ...stack].join("\n"));
-  if (isOutdated && !call.output.isJson) call.output.note(tooOldText(outdated, "report the idempotency key"));
+  call.output.print(job, [...lines, ...stack].join("\n"));
   return EXIT.done;
 }
 
 /**
- * @param isPreferred - the other members are asked for such an answer too, but the first one will do
+ * @param isComplete - the other members are asked for such an answer too, but the first one will do
  * @throws `CliFailure` if there is no such queue, or no member can answer
  */
 async function readQueue(
@@ -175,7 +151,6 @@ async function readQueue(
   collection: string,
   request: Pick<Parameters<CollectionReader["readCompletely"]>[0], "key" | "page" | "search">,
   isComplete: (content: ReadCollection) => boolean = () => true,
-  isPreferred: (content: ReadCollection) => boolean = () => true,
 ): Promise<ReadQueue> {
   const { weak, typed } = call.values;
   const { storedValue } = await import("../../inspection/index.ts");
@@ -184,21 +159,17 @@ async function readQueue(
     const reader = survey.reader(group, call.settings.groupSecret);
     // Any member can serve the read, but only those that have opened the queue know its codec.
     const definitions = await reader.definitions(collection, call.signals.asked);
-    const read = (isWanted: typeof isComplete) =>
-      reader.readCompletely(
-        { ...request, collection, isCurrent: !weak, known: undefined },
-        isWanted,
-        call.signals.asked,
-      );
-    const first = await read(isComplete);
-    const second = isPreferred(first.content) ? undefined : await read(isPreferred).catch(() => undefined);
-    const { content, outdated } = second?.outdated.length === 0 ? second : first;
+    const content = await reader.readCompletely(
+      { ...request, collection, isCurrent: !weak, known: undefined },
+      isComplete,
+      call.signals.asked,
+    );
     const kind = content.kind ?? definitions.find((one) => one?.kind !== undefined)?.kind;
     const queue = queueOf(content, kind, `${group}/${collection}`);
     const hasCodec = [content.opened, ...definitions].some((one) => one?.hasCodec === true);
     const reading = { hasCodec, isTyped: typed, decode: storedValue, nameOf: (id: string) => reader.nameOf(id) };
     const jobs = content.items.flatMap((item) => (item.job === undefined ? [] : [shownJob(item, item.job, reading)]));
-    return { queue, content, jobs, outdated };
+    return { queue, content, jobs };
   } catch (error) {
     throw readFailureOf(error, group, weak, survey.adviceIfRefused);
   } finally {

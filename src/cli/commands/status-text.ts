@@ -36,7 +36,7 @@ const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", 
 const STREAM_COLUMNS = ["STREAM", "PRODUCERS", "CONSUMERS", "SENT", "MISSED"];
 const NODE_COLUMNS = ["NODE", "ZONE", "ADDRESS", "UP", "MEMORY", "DISK FREE", "RELEASE", "ROLES"];
 /** The most important role comes first. */
-const ROLE_LABELS = ["unreachable", "leader", "voter", "learner", "observer", "non-voter", "member"] as const;
+const ROLE_LABELS = ["unreachable", "leader", "voter", "learner", "observer", "member"] as const;
 type RoleLabel = (typeof ROLE_LABELS)[number];
 /** All states of a job. */
 export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
@@ -97,23 +97,18 @@ export function verdictText({ verdict, summary, problems: { length } }: ClusterS
   return `${summary}, but ${length === 1 ? "1 problem needs" : `${length} problems need`} attention`;
 }
 
-function groupTable({ groups, nodes }: ClusterStatus): string {
+function groupTable({ groups }: ClusterStatus): string {
   const optional = [
     ["TIMERS", ...groups.map(({ timers }) => `${timers ?? ""}`)],
-    ["REQUIRED COMMANDS", ...groups.map((group) => commandsText(group, nodes))],
+    ["REQUIRED COMMANDS", ...groups.map(commandsText)],
   ].filter(([, ...cells]) => cells.some((cell) => cell !== ""));
   const rows = [GROUP_COLUMNS, ...groups.map(groupRow)];
   return table(rows.map((row, at) => [...row, ...optional.map((column) => column[at] ?? "")]));
 }
 
-function commandsText(group: GroupSummary, nodes: readonly NodeSummary[]): string {
-  const { id, version, collections, database, requiredCommands, requiredCommandCount = 0 } = group;
+function commandsText(group: GroupSummary): string {
+  const { version, collections, database, requiredCommands = [], requiredCommandCount = 0 } = group;
   if (version === undefined || collections !== null || database !== undefined) return "";
-  if (requiredCommands === undefined) {
-    const members = nodes.filter(({ hasAnswered, groups }) => hasAnswered && groups.some((one) => one.id === id));
-    const names = members.map(({ name }) => name);
-    return `unknown, needs mosaik 0.11.0 on ${namesText(names, "nodes")}`;
-  }
   const shown = requiredCommands.slice(0, COMMANDS_MAX);
   return (
     shown.join(", ") + (requiredCommandCount > shown.length ? ` and ${requiredCommandCount - shown.length} more` : "")
@@ -240,7 +235,7 @@ function lockTable(groups: readonly GroupSummary[], atMs: number): string {
     .slice(0, LOCKS_MAX);
   const rows = locks.map(({ group, collection, key, holder, holders, sinceMs, waiting }) => [
     collection === undefined ? group.name : `${group.name}/${collection}`,
-    key ?? "unknown before mosaik 0.3.0",
+    key ?? "",
     holders > 1 ? `${holder} and ${holders - 1} more` : holder,
     lengthOf(atMs - sinceMs),
     `${waiting}`,
@@ -292,9 +287,8 @@ function linksText(
   return table([heading, ...rows, ...more]);
 }
 
-/** A node before 0.9.0 does not report whether it is a learner or an observer. */
 export function roleLabel({ role, isObserver }: MembershipSummary): RoleLabel {
-  const follows = isObserver === undefined ? "non-voter" : isObserver ? "observer" : "learner";
+  const follows = isObserver ? "observer" : "learner";
   return ({ silent: "unreachable", leads: "leader", votes: "voter", follows, member: "member" } as const)[role];
 }
 

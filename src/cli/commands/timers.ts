@@ -24,8 +24,8 @@ Reads from a member of the group without joining it. Times are on the group's cl
 A timer stays listed as overdue while its command fails or is held back, and
 \`mosaik status\` shows why. To cancel a timer, execute your application's own command.
 
-Exit codes: 0 printed, even if no timer is set, 1 there is no such group, it has no
-\`onTimer\`, or all members are too old, 3 no member could answer.`,
+Exit codes: 0 printed, even if no timer is set, 1 there is no such group, or it has
+no \`onTimer\`, 3 no member could answer.`,
   example: "mosaik timers payments --prefix timeout/",
   usesNetwork: true,
   options: OPTIONS,
@@ -43,10 +43,12 @@ Exit codes: 0 printed, even if no timer is set, 1 there is no such group, it has
     try {
       const reader = survey.timerReader(group, call.settings.groupSecret);
       const answer = await reader.read({ prefix, limit, isCurrent: !weak }, call.signals.asked);
-      if ("failure" in answer) {
-        const code = answer.failure === "too-old" ? "command-unsupported" : answer.failure;
-        throw new CliFailure(EXIT.no, code, `cannot list the timers of group \`${group}\`: ${answer.message}`);
-      }
+      if ("failure" in answer)
+        throw new CliFailure(
+          EXIT.no,
+          answer.failure,
+          `cannot list the timers of group \`${group}\`: ${answer.message}`,
+        );
       printTimers(answer, prefix, call.output);
       return EXIT.done;
     } catch (error) {

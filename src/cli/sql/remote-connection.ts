@@ -78,15 +78,10 @@ export class RemoteConnection {
     return answerOf(executed.response.result);
   }
 
-  /**
-   * Runs statements as one write. Never rejects.
-   *
-   * @returns undefined if nothing has run, because the node's version is before 0.8.0
-   */
-  async batch(statements: readonly string[]): Promise<BatchAnswer | undefined> {
+  /** Runs statements as one write. Never rejects. */
+  async batch(statements: readonly string[]): Promise<BatchAnswer> {
     try {
       const [{ error, response }] = await this.#send([{ type: "mosaik_batch", statements }]);
-      if (error?.message.includes("unknown `type`")) return undefined;
       if (error !== undefined) throw failureOf(error);
       if (response.error !== undefined) return { error: failureOf(response.error), failedIndex: response.statement };
       return { answers: response.results.map(answerOf) };

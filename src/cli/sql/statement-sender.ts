@@ -57,12 +57,11 @@ export class StatementSender {
     for (let at = 0; at < count; at++) this.#onAnswer(NO_ANSWER);
   }
 
-  /** @returns false if nothing has run, because the statements only read, or the node is too old */
+  /** @returns false if nothing has run, because the statements only read */
   async #tryCommit(): Promise<boolean> {
     const statements = this.#held.slice(1);
     if (statements.every((sql) => /^select\b/i.test(sql))) return false;
     const outcome = await this.#connection.batch(statements);
-    if (outcome === undefined) return false;
     if ("error" in outcome) {
       this.discard(1 + outcome.failedIndex);
       throw outcome.error;

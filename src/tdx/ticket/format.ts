@@ -7,8 +7,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 
 /**
- * The class carries the version of the format, so a node can present an old and a new ticket during an upgrade. Since
- * 0.3.0.
+ * The class carries the version of the format, so a node can present an old and a new ticket during an upgrade.
  */
 export const TDX_CLASS: UniqueId = UniqueId.from("mosaik/tdx/ticket/1");
 

@@ -9,8 +9,7 @@ import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 /**
  * A ticket's class is the hash of its format name, so a new format needs a new class.
  *
- * The leaf comes first. Versions before 0.3.0 follow the other certificates only in order, so they are sent depth
- * first, valid ones first. The leaf's key signs `DOMAIN`, the 32-byte peer id, the expiry and the length-prefixed leaf.
+ * The leaf comes first. The leaf's key signs `DOMAIN`, the 32-byte peer id, the expiry and the length-prefixed leaf.
  * RSA uses PKCS #1 v1.5 and ECDSA uses IEEE P1363, both with SHA-256.
  */
 export const CERTIFICATE_CLASS = UniqueId.from("mosaik/tickets/certificate/1");
@@ -23,7 +22,7 @@ const SIGNATURE_BYTES_MAX = 1_024;
 /** A statement, signed with a certificate's key, that one peer may use the certificate until `untilMs`. */
 export interface CertificateProof {
   readonly leaf: Uint8Array;
-  /** In any order. Versions before 0.3.0 follow them only while each is the issuer of the one before. */
+  /** In any order. */
   readonly intermediates: readonly Uint8Array[];
   readonly untilMs: number;
   readonly signature: Uint8Array;

@@ -91,8 +91,7 @@ function leafOf(certificates: CertificateChain, key: KeyObject, nowMs: number): 
 
 /**
  * Returns the certificates on any path up from the leaf, without duplicates. Roots are omitted, because validators
- * already have them. The order is depth first, so versions before 0.3.0, which do not search, find a whole path at the
- * start.
+ * already have them. The order is depth first.
  */
 function issuersOf(leaf: ParsedCertificate, candidates: readonly ParsedCertificate[]): readonly ParsedCertificate[] {
   const found = [leaf];

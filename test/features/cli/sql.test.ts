@@ -45,16 +45,6 @@ it("a transaction of over 16 MiB writes nothing, and the error says what to do",
   }
 });
 
-it("a node of 0.7.0 gets a transaction's statements one by one", async (context) => {
-  const error = '{"message":"the request is malformed: a request has an unknown `type`","code":"SQLITE_ERROR"}';
-  const reply = `{"baton":null,"base_url":null,"results":[{"type":"error","error":${error}}]}`;
-  context.mock.method(globalThis, "fetch", async () => new Response(reply), { times: 1 });
-  equal(
-    (await write("BEGIN; CREATE TABLE old (n); INSERT INTO old VALUES (7); COMMIT; SELECT n FROM old")).stdout,
-    "n\n7\n",
-  );
-});
-
 it("a compact batch rejects a reader's write, and statements that are not strings", async () => {
   const headers = { authorization: `Bearer ${TOKEN}`, "content-type": "application/json", "mosaik-read-only": "1" };
   const batches = [["CREATE TABLE denied (a)"], [1], null].map((statements) => ({ type: "mosaik_batch", statements }));

@@ -153,7 +153,7 @@ describe("a node with `inspection: false`", () => {
       await open.discovery.when.found({ signal: AbortSignal.timeout(20_000) });
       const alone = await status([], { MOSAIK_BOOTSTRAP: bootstrap.join() });
       equal(alone.exitCode, 3);
-      match(alone.stderr, /cannot be queried: it runs an older version, or has `inspection: false`/);
+      match(alone.stderr, /cannot be queried: it has `inspection: false`/);
       const { exitCode, stdout } = await status([], { MOSAIK_BOOTSTRAP: open.status().addresses.join() });
       equal(exitCode, 0);
       match(stdout, /1 of 2 nodes answered\n\n· shy at 127\.0\.0\.1:\d+ cannot be queried/);

@@ -186,8 +186,6 @@ scenario("the status shows roles, tags, releases and streams", async (nodes) => 
   match(text, new RegExp(`^ticker .* ${VERSION} +observer: book +eu, prices$`, "m"));
   match(text, /^spare .* learner: book$/m);
   match(text, /^orders +gateway +none +0 +0\nprices +ada +ticker +1 +0$/m);
-  const older = found.nodes.map((node) => ({ ...node, groups: node.groups.map(({ id, role }) => ({ id, role })) }));
-  match(statusText("test", { ...found, nodes: older }, 0), /^ticker .* non-voter: book/m);
 });
 
 scenario("the status shows zones once a node has one", async (nodes) => {
