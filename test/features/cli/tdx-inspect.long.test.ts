@@ -77,7 +77,8 @@ describe("mosaik tdx inspect", () => {
       [[fileOf(Buffer.alloc(2 ** 20 + 1))], 2, /has more than/],
       [[quote, "--date", later], 2, /requires `--collateral`/],
       [[quote, ...trusted, "--date", "2026-02-30"], 2, /`--date` must be/],
-      [[quote, "--collateral", quote], 2, /`--collateral` must be/],
+      [[quote, "--collateral", fileOf("{}")], 2, /`--collateral` must be/],
+      [[quote, "--collateral", quote], 2, /`--collateral` is not valid UTF-8/],
       [["-", "--collateral", "-"], 2, /only one file/],
       [[quote, ...trusted, "--date", later], 3, /not verified: the collateral expired/],
     ];
