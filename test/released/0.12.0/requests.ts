@@ -1,4 +1,4 @@
-// The requests over HTTP that 0.8.0 added, or whose replies it extended.
+// The requests over HTTP that the gateway exchanges and the samples of libsql leave out.
 import { z } from "zod";
 import { defineCell, defineMap } from "../../../src/index.ts";
 import { serveOne, TOKEN } from "../../features/gateway/kit.ts";
