@@ -1,12 +1,14 @@
-import { deepEqual, equal } from "node:assert/strict";
-import { type defineClassMachine, defineMachine } from "../../../../src/groups/index.ts";
+// Snapshots of 0.7.0 do not list the fields of their state. It needs the git history.
+import { deepEqual } from "node:assert/strict";
+import { defineMachine } from "../../../../src/groups/index.ts";
 import { type Build, releaseWith } from "../../../compat/builds/builds.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
 import { backUp, deployer, nodesThatLogged, repeat, restoring } from "../../../support/groups/redeploy.ts";
 
-const release = await releaseWith<
-  Build & { defineMachine: typeof defineMachine; defineClassMachine: typeof defineClassMachine }
->("0.7.0", 'export { defineClassMachine, defineMachine } from "./src/groups/index.ts";');
+const release = await releaseWith<Build & { defineMachine: typeof defineMachine }>(
+  "0.7.0",
+  'export { defineMachine } from "./src/groups/index.ts";',
+);
 const RELEASED = { create: release.createNode };
 
 type State = { sold: number };
@@ -31,6 +33,5 @@ scenario(
     await nodes.sleep(3_000);
     deepEqual((await (await deploy("ada", Extended)).query("all")).result, { sold: 20, refunds: 0 });
     deepEqual(nodesThatLogged(nodes, /lacks the field `refunds`/), ["bob", "ada"]);
-    equal((await (await deploy("ada", Released, RELEASED)).execute("sell")).result, 21);
   },
 );

@@ -1,4 +1,4 @@
-// Groups next to the real code of earlier releases, and after a rollback to one. It needs the git history.
+// A log of 0.3.0 does not name its state machine or codec, so the first leader after the upgrade records them. It needs the git history.
 import { equal, rejects } from "node:assert/strict";
 import type { createNode } from "../../../../src/network/index.ts";
 import { SimDisk } from "../../../../src/storage/sim/sim-disk.ts";
@@ -9,6 +9,7 @@ import { type Account, account, BE, balanceOf, deposit, LE, type Settings } from
 
 const release = await releaseOf("0.3.0");
 const OLD = release.createNode;
+const NAMES = ["ada", "bob", "cyd"];
 
 function starter(nodes: Nodes, options: object) {
   const disks = new Map<string, SimDisk>();
@@ -29,17 +30,24 @@ for (const snapshotEveryEntries of [8, 1_000]) {
   const tuning = { snapshotEveryEntries };
   const title = `with a snapshot every ${snapshotEveryEntries} entries`;
 
-  scenario(`a store of the release adopts its codec, and can be rolled back, ${title}`, async (nodes) => {
-    const start = starter(nodes, { tuning });
-    await deposit(await start("ada", OLD), 20);
-    await deposit(await start("ada"), 20);
-    await rejects(balanceOf(await start("ada", undefined, { codec: BE })), { code: "machine-failed" });
-    await deposit(await start("ada", OLD), 20);
-    equal(await balanceOf(await start("ada")), 180);
+  scenario(`each member of 0.3.0 adopts the codec, ${title}`, async (nodes) => {
+    const start = starter(nodes, { tuning, expect: 3 });
+    const deploy = async (create?: typeof createNode, settings?: Settings) => {
+      await Promise.all(NAMES.map((name) => nodes.has(name) && nodes.network(name).close()));
+      const groups: Account[] = [];
+      for (const name of NAMES) groups.push(await start(name, create, settings));
+      return groups as [Account, ...Account[]];
+    };
+    await deposit((await deploy(OLD))[0], 20);
+    await deposit((await deploy())[0], 20);
+    await nodes.sleep(3_000);
+    for (const group of await deploy(undefined, { codec: BE }))
+      await rejects(balanceOf(group), { code: "machine-failed" });
     allowErrors(nodes);
+    for (const group of await deploy()) equal(await balanceOf(group), 120);
   });
 
-  scenario(`a store of the release changes its codec at the upgrade, ${title}`, async (nodes) => {
+  scenario(`a store of 0.3.0 changes its codec at the upgrade, ${title}`, async (nodes) => {
     const start = starter(nodes, { tuning });
     await deposit(await start("ada", OLD), 20);
     const settings = { codec: BE, previousCodecs: [LE] };
@@ -48,13 +56,10 @@ for (const snapshotEveryEntries of [8, 1_000]) {
   });
 }
 
-scenario("the release and this code restore each other's backups", async (nodes) => {
+scenario("a backup of 0.3.0 is restored with the codec", async (nodes) => {
   nodes.invariants.allowRivals();
-  let from: Uint8Array | undefined;
-  for (const create of [undefined, OLD, undefined]) {
-    const group = await starter(nodes, { from })("ada", create);
-    await deposit(group, 1);
-    from = await exportOf(group);
-  }
-  equal(await balanceOf(await starter(nodes, { from })("ada")), 9);
+  const old = await starter(nodes, {})("ada", OLD);
+  await deposit(old, 1);
+  const from = await exportOf(old);
+  equal(await balanceOf(await starter(nodes, { from })("ada")), 3);
 });

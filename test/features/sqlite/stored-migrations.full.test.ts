@@ -1,0 +1,110 @@
+// A definition continues the migrations that a release has stored. It needs the git history.
+import { deepEqual, doesNotReject, equal } from "node:assert/strict";
+import { defineQueue, type Network } from "../../../src/index.ts";
+import {
+  type Database,
+  defineDatabase,
+  OUTBOX_MIGRATION,
+  openDatabase,
+  openOutbox,
+} from "../../../src/sqlite/index.ts";
+import { type Build, CURRENT, openDatabase as openWith, releaseOf, releaseWith } from "../../compat/builds/builds.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { column, foreignCopyOf } from "./kit.ts";
+import { clusterOf, NAMES } from "./stored-kit.ts";
+
+const [withoutDefinitions, withoutUpkeep] = [await releaseOf("0.6.0"), await releaseOf("0.7.0")];
+/** The last release that opens a database by name. */
+const byName = await releaseWith<Build & { openByName(network: Network, name: string, options: object): Database }>(
+  "0.12.0",
+  'export { openDatabase as openByName } from "./src/sqlite/index.ts";',
+);
+const [FIRST, SECOND] = ["CREATE TABLE orders (item TEXT)", "ALTER TABLE orders ADD note TEXT"];
+const Shop = defineDatabase("shop", { migrations: [FIRST, SECOND] });
+const Shipments = defineQueue<string>("shipments");
+const NUMBERS = "SELECT number FROM _mosaik_migrations";
+
+for (const hasOutbox of [true, false]) {
+  const list = hasOutbox ? "has" : "lacks";
+  const migrations = hasOutbox ? [FIRST, OUTBOX_MIGRATION] : [FIRST];
+  const numbers = hasOutbox ? [1, 2, 3] : [1, 2];
+
+  scenario(`a database of 0.6.0 whose list ${list} OUTBOX_MIGRATION gets a migration and an outbox`, async (nodes) => {
+    const cluster = clusterOf(nodes);
+    const [old] = await cluster.open(withoutDefinitions, { migrations });
+    await old.query("INSERT INTO orders VALUES ('milk')");
+    if (hasOutbox) await old.query(`INSERT INTO mosaik_outbox (queue, value) VALUES ('jobs/shipments', '"old"')`);
+
+    const [db] = await cluster.open(CURRENT, { migrations: [FIRST, SECOND] });
+    const jobs = nodes.network("ada").collections.join("jobs", { expect: 1 });
+    const shipped: string[] = [];
+    jobs.collection(Shipments).work(({ value }) => void shipped.push(value));
+    const outbox = openOutbox(db, jobs, Shipments);
+    await db.transaction(async (tx) => {
+      await tx.query("INSERT INTO orders VALUES ('tea', 'a gift')");
+      await outbox.add(tx, "new");
+    });
+    await nodes.sleep(10_000);
+    deepEqual(shipped, hasOutbox ? ["old", "new"] : ["new"]);
+
+    for (const one of await cluster.open(CURRENT, { migrations: [FIRST, SECOND] })) {
+      deepEqual(await column(one, "SELECT note FROM orders"), [null, "a gift"]);
+      deepEqual(await column(one, "SELECT seq FROM sqlite_sequence WHERE name = 'mosaik_outbox'"), [shipped.length]);
+      deepEqual(await column(one, NUMBERS), numbers);
+    }
+  });
+
+  scenario(
+    `a definition replaces a name of 0.12.0 whose list ${list} OUTBOX_MIGRATION, and rolls back`,
+    async (nodes) => {
+      const { start } = clusterOf(nodes);
+      const dbs = new Map<string, Database>();
+      const openOld = async (name: string) =>
+        byName.openByName(await start(name, byName), "shop", { expect: 3, migrations });
+      const openNew = async (name: string) => openDatabase(await start(name), Shop, { expect: 3 });
+      for (const name of NAMES) dbs.set(name, await openOld(name));
+      let count = 0;
+      for (const open of [openOld, openNew, openOld, openNew]) {
+        for (const name of NAMES) {
+          await dbs.get(name)?.query("INSERT INTO orders (item) VALUES (?)", [++count]);
+          dbs.set(name, await open(name));
+          for (const db of dbs.values()) deepEqual(await column(db, "SELECT count(*) FROM orders"), [count]);
+        }
+      }
+      for (const db of dbs.values()) deepEqual(await column(db, NUMBERS), numbers);
+    },
+  );
+}
+
+scenario("a script takes the next number if `OUTBOX_MIGRATION` of 0.12.0 arrives just before it", async (nodes) => {
+  const { start } = clusterOf(nodes);
+  const [ada, bob] = [await start("ada", byName), await start("bob")];
+  const observer = { leadership: "observer" } as const;
+  byName.openByName(ada, "shop", { expect: 1, migrations: [FIRST] });
+  await openDatabase(bob, defineDatabase("shop", { migrations: [FIRST] }), observer).when.online();
+
+  // The observer counts the migrations before the other script is applied, and its own reaches the leader afterwards.
+  nodes.hopUs = 100_000;
+  const db = openDatabase(bob, Shop, observer);
+  await nodes.sleep(200);
+  await doesNotReject(
+    Promise.all([
+      byName.openByName(ada, "shop", { expect: 1, migrations: [FIRST, OUTBOX_MIGRATION] }).when.online(),
+      db.when.online(),
+    ]),
+  );
+  deepEqual(await column(db, NUMBERS), [1, 2, 3]);
+  equal((await column(db, "SELECT note FROM orders")).length, 0);
+});
+
+const WITH_UPKEEP = [FIRST, "VACUUM; INSERT INTO orders VALUES ('tea'); PRAGMA incremental_vacuum; ANALYZE"];
+
+scenario("a baseline of 0.7.0 matches a script with upkeep statements", async (nodes) => {
+  const source = openWith(await nodes.start("eve"), "source", { expect: 1, migrations: WITH_UPKEEP });
+  await source.when.online();
+  const cluster = clusterOf(nodes);
+  const options = { expect: 1, migrations: WITH_UPKEEP, baseline: 2 };
+  await cluster.open(withoutUpkeep, { ...options, from: await foreignCopyOf(source) }, ["ada"]);
+  const [db] = await cluster.open(CURRENT, { ...options, migrations: [...WITH_UPKEEP, SECOND] }, ["ada"]);
+  deepEqual((await db.query("SELECT * FROM orders")).rows, [{ item: "tea", note: null }]);
+});
