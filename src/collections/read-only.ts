@@ -29,14 +29,8 @@ export function writeMethods<C>(methods: Record<Exclude<keyof C, keyof ReadsOf<C
   return { names: Object.keys(methods) };
 }
 
-/** A definition from a copy of mosaik 0.2.0 does not list its write methods. This list never changes. */
-const WRITES_OF_0_2 =
-  "set setMany delete clear update increment touch add addMany push pushMany pop shift splice deleteRange takeMin takeMax acquire tryAcquire run".split(
-    " ",
-  );
-
 /** The same collection without its writes. */
-export function readsOf<C extends object>(collection: C, writes: readonly string[] = WRITES_OF_0_2): ReadsOf<C> {
+export function readsOf<C extends object>(collection: C, writes: readonly string[]): ReadsOf<C> {
   return new Proxy(collection, {
     get(target, name) {
       if (typeof name === "string" && writes.includes(name) && name in target) {

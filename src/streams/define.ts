@@ -31,11 +31,8 @@ export interface StreamRuntime {
   readonly codec: InlineCodec<unknown>;
   readonly schema: Schema<unknown> | undefined;
   readonly matches: ((value: unknown, criteria: unknown) => boolean) | undefined;
-  /**
-   * Each stream has its own, so that its queued values keep no garbage of a busier one in memory. Definitions of 0.8.0
-   * lack it.
-   */
-  readonly pool?: BytePool;
+  /** Each stream has its own, so that its queued values keep no garbage of a busier one in memory. */
+  readonly pool: BytePool;
 }
 
 // A global symbol, because a definition may come from another copy of the package, such as that of a dependency.
@@ -94,7 +91,14 @@ export function runtimeOf(stream: StreamDefinition<never, unknown, never>): Stre
   const runtime: unknown = typeof stream === "object" && stream !== null ? Reflect.get(stream, RUNTIME) : undefined;
   if (runtime === undefined)
     throw badOption("stream", 'must come from `defineStream`, such as `defineStream("orders")`');
-  return runtime as StreamRuntime;
+  return checkRuntime("stream", runtime as StreamRuntime);
+}
+
+/** @throws `bad-option` if a copy of 0.8.0 or earlier has made it, which has no `pool` */
+export function checkRuntime(option: string, runtime: StreamRuntime): StreamRuntime {
+  if (runtime.pool !== undefined) return runtime;
+  const fix = "upgrade the dependency that defines it, so that `npm ls mosaik` shows one version";
+  throw badOption(option, `\`${runtime.name}\` comes from an older copy of mosaik: ${fix}`);
 }
 
 /**

@@ -22,7 +22,15 @@
  */
 export { haveSameContent } from "./compare-options.ts";
 export type { StreamContext, StreamCounters } from "./context.ts";
-export { checkValue, defineStream, encodeValue, readValue, runtimeOf, type StreamRuntime } from "./define.ts";
+export {
+  checkRuntime,
+  checkValue,
+  defineStream,
+  encodeValue,
+  readValue,
+  runtimeOf,
+  type StreamRuntime,
+} from "./define.ts";
 export {
   BatchBufferPool,
   ConsumerQueue,

@@ -1,5 +1,5 @@
 import { badOption, checkFields, checkName, LIMITS, type Options } from "../env/index.ts";
-import { defineStream, runtimeOf, type StreamRuntime } from "../streams/index.ts";
+import { checkRuntime, defineStream, runtimeOf, type StreamRuntime } from "../streams/index.ts";
 import type { Codec, Schema } from "../wire/index.ts";
 import type { TopicDefinition } from "./types.ts";
 
@@ -38,5 +38,5 @@ export function defineTopic<In = unknown, Out = In>(
 export function runtimeOfTopic(topic: unknown): StreamRuntime {
   const runtime: unknown = Reflect.get(Object(topic), RUNTIME);
   if (runtime === undefined) throw badOption("topic", 'must come from `defineTopic`, such as `defineTopic("chat")`');
-  return runtime as StreamRuntime;
+  return checkRuntime("topic", runtime as StreamRuntime);
 }
