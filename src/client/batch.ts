@@ -130,7 +130,7 @@ export class Batch<Call extends BatchedCall> {
       if (kind !== "execute" && kind !== "query") session.observe(reply.history, position);
       // The reads before this one have filled the reply.
       if (error?.code === "too-large" && reply.answers && index > 0 && !numbers) continue;
-      // A gateway of 0.4.0 would run a command again.
+      // Only the first copy of a command gets its result, so one that may have run is not resent.
       const isLost = kind === "execute" && error?.outcome !== "not-applied";
       // Writes are resent together, so any of them may still apply.
       const isResent = kind === "write" ? failure !== undefined : mayRetry(answer) && !isLost;

@@ -113,7 +113,7 @@ export class ClientConnection {
     await wait(this.env, 60_000, signal, idle);
     // Even after an abort, the releases get a moment.
     const timeoutMs = signal.aborted ? 250 : 1_000;
-    // A later request frees the answers that the group keeps for this client. A gateway of 0.4.0 rejects it.
+    // A later request frees the answers that the group keeps for this client.
     if (this.session.isLive) this.call("write", '["","close"]', { timeoutMs, isInternal: true }).catch(ignore);
     await wait(this.env, timeoutMs, undefined, idle);
     this.isAborted = true;

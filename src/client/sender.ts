@@ -53,9 +53,9 @@ export type SendOptions = Deadline &
 export interface Answered<R = unknown> {
   readonly position: number;
   readonly result: R;
-  /** The value of an `update`, if the schema has stripped fields from it. Gateways before 0.8.0 do not send it. */
+  /** The value of an `update`, if the schema has stripped fields from it. */
   readonly accepted?: unknown;
-  /** Those of the jobs in the result. Gateways before 0.11.0 do not send them. */
+  /** Those of the jobs in the result. */
   readonly idempotencyKeys?: readonly string[];
   /** When the call's request was first sent. */
   readonly sent: ClockReading;

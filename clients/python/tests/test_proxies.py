@@ -75,17 +75,6 @@ class Proxies(ServerTest):
                         stock.increment("tea")
                     self.assertEqual((raised.exception.code, raised.exception.outcome), (code, outcome))
 
-    def test_writes_continue_after_a_timeout_with_version_0_4(self) -> None:
-        def deny_close(body: Any) -> Response:
-            return self.between.forward({**body, "calls": [[call[0] or "none", *call[1:]] for call in body["calls"]]})
-
-        for others in ([], [f"http://{free_addresses(1)[0]}"]):
-            shop = self.connect(self.between.url, *others, timeout=1)
-            self.between.respond = lambda _: None
-            self.assertRaises(OutcomeUnknown, shop.map("stock").increment, "tea")
-            self.between.respond, shop._connection.timeout = deny_close, 10
-            self.assertEqual(shop.map("stock").increment("tea"), 1 + len(others))
-
     def test_a_call_times_out_under_a_frozen_clock(self) -> None:
         def fail_for_a_while(body: Any) -> Response:
             return (503, {}, OFFLINE) if len(self.between.paths) < 12 else self.between.forward(body)
@@ -171,16 +160,6 @@ class Proxies(ServerTest):
         for count, skew in enumerate((-600, 600), 1):
             with wrong_clock(skew):
                 self.assertEqual(self.connect(self.between.url).map("stock").increment("tea"), count)
-
-    def test_the_date_header_is_the_clock_of_version_0_4(self) -> None:
-        def remove_time(body: Any) -> Response:
-            status, headers, text = self.between.forward(body)
-            reply = json.loads(text)
-            return status, headers, json.dumps({name: reply[name] for name in ("history", "answers")}).encode()
-
-        self.between.respond = remove_time
-        with wrong_clock(-600):
-            self.assertEqual(self.proxied.increment("tea"), 1)
 
     def test_closing_frees_the_last_answer(self) -> None:
         sent: list[Any] = []

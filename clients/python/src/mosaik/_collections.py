@@ -59,11 +59,11 @@ class Collection:
 
         return transact(self._connection, run, lease, is_update=True)
 
-    def _read_by_offset(self, method: str, **fields: Any) -> Iterator[Any]:
+    def _read_by_offset(self, method: str) -> Iterator[Any]:
         offset, limit = 0, 1000
         while True:
             try:
-                page = self._read(method, options(offset=offset, limit=limit, **fields))
+                page = self._read(method, options(offset=offset, limit=limit))
             except MosaikError as error:
                 if error.code != "too-large" or limit == 1:
                     raise
@@ -110,17 +110,12 @@ class Map(Collection, Generic[K, V]):
         return bool(self._write("touch", key, ttlMs=ms(ttl), lease=lease))
 
     def clear(self, prefix: str | None = None, *, lease: Lease | None = None) -> None:
-        """Deletes all keys, or those that start with `prefix`, which needs version 0.5."""
+        """Deletes all keys, or those that start with `prefix`."""
         self._write("clear", prefix=prefix, lease=lease)
 
     def items(self, prefix: str | None = None) -> Iterator[tuple[K, V]]:
-        """Reads page by page, and skips no key that stays. With a gateway of version 0.4, a deletion can hide one."""
-        try:
-            page = self._read("scan", options(prefix=prefix))
-        except MosaikError as error:
-            if error.code != "bad-option":
-                raise
-            page = {"entries": self._read_by_offset("entries", prefix=prefix)}
+        """Reads page by page, and skips no key that stays."""
+        page = self._read("scan", options(prefix=prefix))
         while True:
             yield from ((key, value) for key, value in page["entries"])
             if "cursor" not in page:
@@ -128,8 +123,8 @@ class Map(Collection, Generic[K, V]):
             page = self._read("scan", options(prefix=prefix, cursor=page["cursor"]))
 
     def watch(self, *, prefix: str | None = None, initial: bool = False, synced: bool = False) -> Watch[Change[K, V]]:
-        """`initial` starts with the current entries, and `synced` marks their end, which needs version 0.5."""
-        return Watch(self._connection, self.name, options(prefix=prefix, initial=initial, synced=synced or None))
+        """`initial` starts with the current entries, and `synced` marks their end."""
+        return Watch(self._connection, self.name, options(prefix=prefix, initial=initial, synced=synced))
 
     def __getitem__(self, key: K) -> V:
         if entry := self.entry(key):

@@ -27,7 +27,7 @@ def find_proxy(url: SplitResult) -> SplitResult | None:
         return proxy
     if proxies.get(url.scheme):
         raise ValueError(f"`{url.scheme}_proxy` must be an http:// URL: change it, or set `no_proxy`")
-    # It often names a SOCKS proxy for other programs, and version 0.5 connects directly then.
+    # It often names a SOCKS proxy for other programs, so it is not an error.
     log.warning("connecting to %s directly, because `all_proxy` is not an http:// URL", url.netloc)
     return None
 

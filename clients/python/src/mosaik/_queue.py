@@ -52,7 +52,7 @@ class Queue(Collection, Generic[V]):
     def get(self, id: str) -> dict[str, Any] | None:
         """The job's `state`, `value`, `result`, `failure` and more, with the names that they have in JavaScript.
 
-        `job["idempotencyKey"]` needs a gateway of 0.11.0 or later, and is not listed among the items.
+        `job["idempotencyKey"]` is not listed among the items.
         """
         answer = self._ask("get", id)
         if answer.idempotency_keys:
