@@ -39,7 +39,7 @@ export const DEFAULT_SETTINGS: DiscoverySettings = {
 
 /**
  * The interval of announcements. It grows with the network from 64 to 170 peers. It must not grow further, because
- * 0.1.0 peers forget a peer that is inactive for 300 s.
+ * it must stay well below the time after which peers forget an inactive node.
  */
 export function announceMsOf({ announceMs }: DiscoverySettings, peers: number): number {
   return Math.ceil(announceMs * Math.min(8 / 3, Math.max(1, peers / 64)));

@@ -2,8 +2,7 @@ import { LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type HelloSections, type ValueForm } from "../wire/index.ts";
 
-// docs/internals/compatibility.md describes how each message may be extended. test/released/0.1.0/streams.json records
-// what 0.1.0 sends and reads.
+// docs/internals/compatibility.md describes how each message may be extended. test/released records the bytes.
 
 /** The protocol of the link between a consumer and a producer. The consumer dials. */
 export const STREAM_PROTOCOL = "mosaik/stream/1";
@@ -35,7 +34,7 @@ const SECTION = {
   history: 18,
 } as const;
 
-/** What a peer can do that 0.1.0 cannot. A 0.1.0 hello does not have this section. */
+/** What a peer can read. A producer refuses a consumer that lacks this section. */
 export interface Abilities {
   /** The highest `ValueForm` that the peer reads. */
   readonly valueForm: number;
@@ -58,8 +57,8 @@ export function decodeAbilities(sections: HelloSections): Abilities {
 }
 
 /**
- * The payload of a consumer's hello. The consumer does not know the version of the producer yet, so 0.1.0 must be
- * able to read every byte.
+ * The payload of a consumer's hello. The consumer does not know the version of the producer yet, so its layout
+ * never changes.
  */
 export interface ConsumerHello {
   readonly stream: UniqueId;
@@ -68,11 +67,11 @@ export interface ConsumerHello {
   /** Encoded. Undefined: the consumer wants all values. */
   readonly criteria: Uint8Array | undefined;
   /**
-   * The form of the criteria. Criteria in form 2 travel in a section, because 0.1.0 rejects them in the payload.
+   * The form of the criteria. Criteria in form 2 travel in a section, because the payload holds only form 1.
    * Default: 1.
    */
   readonly criteriaForm?: ValueForm;
-  /** It travels in a section. Missing before 0.9.0. */
+  /** It travels in a section. */
   readonly history?: ConsumerHistory;
 }
 

@@ -55,9 +55,8 @@ export interface InlineCodec<T> {
  * exceptions: a `Buffer` is decoded as a `Uint8Array`, and an object without a prototype as a plain object. Only own,
  * enumerable, string-keyed properties are encoded.
  *
- * 0.1.0 peers reject some of these values, so `encode` and `decode` accept only form 1, which is exactly what those
- * peers accept. `encodeMessagePack`, `decodeMessagePack` and `ByteWriter.valueForm` also accept form 2 (see
- * `ValueForm`).
+ * `encode` and `decode` accept only form 1, which lacks some of these values. `encodeMessagePack`, `decodeMessagePack`
+ * and `ByteWriter.valueForm` also accept form 2 (see `ValueForm`).
  *
  * The encoding is deterministic, except for key order. Keys keep their insertion order, with integer-like keys first,
  * as everywhere in JavaScript.

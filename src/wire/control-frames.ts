@@ -17,7 +17,6 @@ const CLOSE_CODE_MAX = 0xffffff;
 
 /** The frames that open and close a link. */
 export const CONTROL_FRAMES = {
-  /** Version 0.1.0 reads no further than the payload. */
   hello: exact(KIND.hello, {
     versionMin: field.varint(VERSION_MAX),
     versionMax: field.varint(VERSION_MAX),

@@ -20,8 +20,8 @@ export class HashFloodGuard {
 
   /**
    * @param keysMax - number of keys or items, at least 1
-   * @param areAllChecked - if false, only bigints of more than 64 bits are checked, of which V8 hashes 64 bits. Version
-   * 0.1.0 accepts all other numbers
+   * @param areAllChecked - if false, only bigints of more than 64 bits are checked, of which V8 hashes 64 bits. Stored
+   * values of form 1 may have any other numbers
    */
   constructor(keysMax: number, areAllChecked: boolean) {
     this.#areAllChecked = areAllChecked;

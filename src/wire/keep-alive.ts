@@ -32,7 +32,7 @@ export interface KeepAliveHandlers {
  * counter (`receivedBytes`).
  *
  * On a slow connection, pings and pongs queue behind megabytes of data, so two things count as signs of life: received
- * bytes, and bytes that the peer read while more were queued. A 0.1.0 peer counts only received bytes, so a side that
+ * bytes, and bytes that the peer read while more were queued. Buffers can hide the latter for long, so a side that
  * receives data but sends nothing also sends unsolicited pongs.
  *
  * A side that has paused reading cannot see whether the peer is sending, so it never times out. It cannot see pings

@@ -1,10 +1,10 @@
 // The MessagePack tokens that mosaik writes and reads. They must never change, because logs and snapshots contain them.
 
 /**
- * Determines which peers can read an encoded value. All peers read form 1. Version 0.1.0 peers reject form 2, and a
- * replica of that version halts on it, so form 2 is used only where all readers are known to accept it.
+ * Determines where an encoded value may appear. Form 2 (since 0.2.0) adds values such as NaN and `Set`. A log of format
+ * 1 must not contain it.
  *
- * A value has exactly one encoding. A value that 0.1.0 accepts is written in form 1, and form 2 is for all others.
+ * A value has exactly one encoding. It is written in form 1 if that can hold it.
  */
 export type ValueForm = 1 | 2;
 

@@ -24,8 +24,8 @@ export const MEMORY = {
 } as const;
 
 /**
- * Ordinary numeric keys are not checked in a value with at most this many map keys and set items. Version 0.1.0 accepts
- * any numbers in values up to this size.
+ * Ordinary numeric keys are not checked in a value with at most this many map keys and set items. Stored values of form
+ * 1 may have any numbers up to this size.
  */
 const UNCHECKED_KEYS_MAX = FORM_1.itemsMax / 2;
 

@@ -1,4 +1,4 @@
-/** The message types of socket.io's cluster adapter, which 0.2.0 sends too. */
+/** The message types of socket.io's cluster adapter. */
 export const TYPE = {
   ping: 1,
   heartbeat: 2,
@@ -46,12 +46,12 @@ export type Data = Readonly<{
 /** `uid` identifies the sender's adapter for the namespace `nsp`. */
 export type ClusterMessage = Readonly<{ uid: string; nsp: string; type: number; data?: Partial<Data> | undefined }>;
 
-/** A value of the stream. It has either a message or a part of a large one, which 0.2.0 skips. */
+/** A value of the stream. It has either a message or a part of a large one. */
 export type SocketEnvelope = Readonly<{
   server: string;
   /** Set if it is for a single server. */
   to?: string | undefined;
-  /** How many broadcasts the sender has recorded for recovery, including this one. 0.2.0 omits it. */
+  /** How many broadcasts the sender has recorded for recovery, including this one. 0.12.0 relies on it. */
   recorded?: number;
   message?: ClusterMessage;
   part?: Readonly<{ index: number; count: number; bytes: Uint8Array }>;

@@ -120,7 +120,7 @@ export class RenewalChecks {
     const held = new Set<string>();
     for (let left = reader.count(QUESTION_BYTES_MAX, 2); left > 0; left--)
       held.add(idOf({ token: reader.varint(), number: reader.varint() }));
-    // A voter of 0.10.0 ignores the session, so it has answered about this process's own locks.
+    // A voter of 0.10.0 can still connect. It ignores the session, and answers about this process's own locks.
     if (renewal.session !== undefined && (reader.remaining === 0 || reader.varint() !== renewal.session.client)) return;
     renewal.onConfirmed((lease) => held.has(idOf(lease)));
   }

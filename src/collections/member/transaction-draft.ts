@@ -111,8 +111,7 @@ export class TransactionDraft extends LayeredStore {
     for (const { name, key, position, isWhole } of this.#skippedEntries()) {
       preconditions.push({ type: "key", collection: name, key, position: 0 });
       bytes += encodedBytesMax(preconditions.at(-1) as Precondition);
-      if (!isWhole || this.version < 3 || bytes > EXPIRED_BYTES_MAX)
-        contradiction ??= { type: "key", collection: name, key, position };
+      if (!isWhole || bytes > EXPIRED_BYTES_MAX) contradiction ??= { type: "key", collection: name, key, position };
       if (contradiction !== undefined && preconditions.length >= EXPIRED_PRECONDITIONS_MAX) break;
     }
     return contradiction === undefined

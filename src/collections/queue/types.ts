@@ -140,7 +140,7 @@ export type JobInfo<Value, Result, Progress> = Readonly<
     key: string | undefined;
     /**
      * The key that the job's handler gets. It is computed when you read it, and is not enumerable, so a spread or
-     * `JSON.stringify` leaves it out. A client lacks it if its gateway is older than 0.11.0.
+     * `JSON.stringify` leaves it out.
      */
     idempotencyKey?: string;
     priority: number;

@@ -32,7 +32,7 @@ export interface PeerEntry {
   readonly network: UniqueId;
   readonly id: PeerId;
   readonly version: EntryVersion;
-  /** The node's display name. Empty if the node has none, and for a 0.1.0 node. */
+  /** The node's display name. Empty if the node has none. */
   readonly name: string;
   /** Others dial them in this order. */
   readonly addresses: readonly Address[];

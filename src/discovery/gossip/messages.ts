@@ -71,7 +71,7 @@ export const FRAME = kindsOf(GOSSIP_FRAMES);
 
 export type Suspicion = ValueOf<typeof GOSSIP_FRAMES.suspect.body>;
 
-/** Bits of the hello. Each stands for a message that 0.1.0 peers do not know. */
+/** Bits of the hello. 0.12.0 still checks each, so all must be set. */
 export const FEATURE = {
   /** The peer knows `leave`: it closes the link once it has enough others. */
   leave: 1,

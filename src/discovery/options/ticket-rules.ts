@@ -220,7 +220,6 @@ function checkTicket(value: unknown, option: string): Ticket {
     throw badOption(option, `has a ticket of more than ${LIMITS.ticketBytesMax} bytes`);
   }
   const ticket = { class: ticketClass, data: Uint8Array.from(data) };
-  // Applications written for 0.1.0 may have a field of this name with another meaning, so anything but a date is
-  // ignored.
+  // An application's ticket may have a field of this name with another meaning, so anything but a date is ignored.
   return Object.freeze(types.isDate(expires) && !Number.isNaN(expires.getTime()) ? { ...ticket, expires } : ticket);
 }

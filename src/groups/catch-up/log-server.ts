@@ -136,8 +136,8 @@ export class LogServer {
     const { log, incarnation } = this.#options;
     // A follower that does not read gets nothing more until it does.
     if (log.commit <= commit || connection.isSlow) return;
-    // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an
-    // empty answer as invalid, so it gets none until they are committed.
+    // After a restart of all members, both logs may end in entries that are not committed yet. The follower's request
+    // stays open until they are.
     if (log.commit < after.index) return;
     if (after.index < log.begin) {
       this.#waiting.delete(connection);

@@ -8,7 +8,7 @@ const NOOP_JOIN_ORDER = 9;
 /** The most peers that a record lists. */
 export const LISTED_MAX = 32;
 
-/** The data of a no-op that lists peers in the order in which they first joined. Versions up to 0.4.0 skip it. */
+/** The data of a no-op that lists peers in the order in which they first joined. */
 export function encodeJoinOrder(peers: readonly PeerId[]): Uint8Array {
   const writer = new ByteWriter(64).u8(NOOP_JOIN_ORDER).varint(peers.length);
   for (const peer of peers) writer.id(peer);

@@ -30,7 +30,7 @@ export function isSameRecord(a: MachineRecord, b: MachineRecord): boolean {
   return a.name === b.name && a.codec === b.codec;
 }
 
-/** The data of a no-op that records the state machine. Versions up to 0.3.0 skip it. */
+/** The data of a no-op that records the state machine. */
 export function encodeMachineRecord({ name, codec, codecBefore }: LoggedMachine): Uint8Array {
   return new ByteWriter(64).u8(NOOP_MACHINE).text(name).text(codec).text(codecBefore).finish();
 }
@@ -57,16 +57,14 @@ export function lastMachineIn(entries: readonly Entry[]): LoggedMachine | undefi
 }
 
 /**
- * A snapshot holds the record in place of the state machine's name, because versions up to 0.3.0 reject any new field
- * but ignore that one.
+ * A snapshot holds the record in place of the state machine's name. Since 0.4.0.
  */
 export function snapshotNameOf({ name, codec }: MachineRecord): string {
   return `\0${name}\0${codec}`;
 }
 
 /**
- * The inverse of `snapshotNameOf`. Undefined for a plain name, which versions up to 0.3.0 write without ever checking
- * it.
+ * The inverse of `snapshotNameOf`. Undefined for a plain name, which versions up to 0.3.0 stored.
  */
 export function recordInSnapshotName(text: string): MachineRecord | undefined {
   const [before, name, codec] = text.split("\0");

@@ -6,8 +6,7 @@ import { isAboutNames } from "./handshake.ts";
 export const REFUSED_US = 60_000_000;
 
 /**
- * Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it,
- * and only log it.
+ * Appended to the rejection reason if the rejecting member has no incarnation. Peers match this text.
  */
 export const NO_GROUP_YET = " (its group has not formed)";
 

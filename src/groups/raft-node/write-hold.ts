@@ -3,19 +3,13 @@ import type { MemberContext } from "../context/member-context.ts";
 import type { RaftNode } from "./raft-node.ts";
 
 /**
- * Members with an earlier version of a database keep writing, so the copy could fail anyway, and the others would have
- * waited for nothing.
- */
-const VERSION_MIN = 2;
-
-/**
  * Makes new writes wait on their own nodes while a copy of the `StateFile` is near a limit. The member that needs this
  * reports it in its status, so it ends with that member's connections. The leader repeats it, because an observer is
  * connected to few members.
  */
 export class WriteHold {
   readonly #context: MemberContext;
-  readonly #node: Pick<RaftNode, "incarnation" | "isServing" | "leader" | "replica">;
+  readonly #node: Pick<RaftNode, "incarnation" | "isServing" | "leader">;
   readonly #isLogPinned: () => boolean;
 
   /** @param isLogPinned - the log that this member keeps for another member's copy is near its limit */
@@ -28,8 +22,8 @@ export class WriteHold {
   /** The member for which writes wait. It is the leader if this member does not see the cause. */
   get holder(): PeerId | undefined {
     const { runtime, selfId, connections, roles } = this.#context;
-    const { incarnation, replica, leader } = this.#node;
-    if (runtime.file === undefined || (replica.agreed?.version ?? 0) < VERSION_MIN) return undefined;
+    const { incarnation, leader } = this.#node;
+    if (runtime.file === undefined) return undefined;
     if (runtime.file.holdsWrites || this.#isLogPinned()) return selfId;
     let relay: PeerId | undefined;
     for (const { peer, status } of connections.all) {

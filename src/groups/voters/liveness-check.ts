@@ -29,8 +29,7 @@ interface Call {
 /**
  * Checks, before the voters change, that enough of the new set are alive. Earlier answers prove nothing, because a
  * connection to a host that lost power looks open for seconds. If a dead member became a voter, the group might never
- * commit again, not even its removal. The probe is a strong read, which only a leader confirms. Version 0.1.0 members
- * answer it too.
+ * commit again, not even its removal. The probe is a strong read, which only a leader confirms.
  */
 export class LivenessCheck {
   readonly #self: MemberId;

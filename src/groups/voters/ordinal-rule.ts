@@ -8,8 +8,7 @@ import { FLOOR_MIN } from "./voter-change-rule.ts";
 export interface OrdinalView {
   readonly floor: number;
   /**
-   * Undefined for a member without one, and for all members while one that may vote runs 0.5.0 or earlier, because it
-   * would lead by other rules.
+   * Undefined for a member without one.
    */
   ordinalOf(member: MemberId): number | undefined;
 }

@@ -18,8 +18,7 @@ export interface VoteClaim {
 export interface SwapView extends DiskView, OrdinalView, ZoneView {
   readonly self: MemberId;
   /**
-   * The members that can take part in a swap: they are connected to all voters, have disk space, and run 0.5.0 or
-   * later.
+   * The members that can take part in a swap: they are connected to all voters, and have disk space.
    */
   readonly claims: ReadonlyMap<MemberId, VoteClaim>;
 }
@@ -68,8 +67,8 @@ export function byClaim(a: Claim, b: Claim): number {
  *
  * Each swap needs a strictly better claim, and all leaders see the same claims, so votes never move back and forth.
  * That holds for zones too: both claims count only the voters that stay, so a swap that zones decide leaves fewer pairs
- * of voters that share one. All voters must be able to take part, because a leader before 0.5.0 would keep both votes
- * or remove the wrong one.
+ * of voters that share one. All voters must be able to take part, because a different leader may have to finish the
+ * swap.
  */
 export function findSwap(view: SwapView, learners: readonly MemberId[]): Swap | undefined {
   const { self, voters, floor, claims } = view;

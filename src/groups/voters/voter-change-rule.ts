@@ -48,7 +48,7 @@ export interface Closes {
    * Learners that stay and have caught up, best first. Unlike `promotable`, they need not have been connected for long.
    */
   readonly successors: readonly MemberId[];
-  /** Members that stay, may lead, and move votes as the leader, which versions before 0.4.0 do not. */
+  /** Members that stay and may lead. */
   readonly nextLeaders: ReadonlySet<MemberId>;
 }
 
@@ -205,8 +205,7 @@ function shrinking(view: MembershipView, unwanted: ReadonlySet<MemberId>): Membe
 
 /**
  * The next step in moving the votes of members that close. The leader cannot remove itself, so it needs a voter that
- * will do that as the next leader. It adds no other successor for itself, because an earlier version would keep both
- * votes.
+ * will do that as the next leader. It adds no other successor for itself.
  */
 function handover(view: MembershipView): MembershipChange | undefined {
   const { self, voters, heard, closes } = view;

@@ -4,7 +4,7 @@ import { addable, type DiskView } from "./voter-change-rule.ts";
 /** With members in fewer zones, no placement of the votes survives the loss of each zone. */
 const ZONES_MIN = 3;
 
-/** The zone that each possible voter last reported. Undefined for one that has none, or runs 0.9.0 or earlier. */
+/** The zone that each possible voter last reported. Undefined for one that has none. */
 export type Zones = ReadonlyMap<MemberId, string | undefined>;
 
 export interface ZoneView {
@@ -21,8 +21,7 @@ export function possibleVoters(view: DiskView, learners: readonly MemberId[]): r
 }
 
 /**
- * A member without a zone may be in any of them. If it runs 0.9.0, it would also move the votes back as soon as it
- * leads.
+ * A member without a zone may be in any of them.
  */
 export function zonesInEffect(zones: Zones): ZoneView["zoneOf"] {
   return [...zones.values()].includes(undefined) ? () => undefined : (member) => zones.get(member);

@@ -320,8 +320,8 @@ class TlsTransport implements Transport {
 
 /**
  * Addresses at which peers can reach a listener. A specific address is the only one. For `0.0.0.0` and `::` these are
- * the addresses of this host, with loopback last. IPv4 comes first, because 0.1.0 peers try addresses one after
- * the other, with 5 s for each. Link-local addresses are left out, because they mean nothing on other hosts.
+ * the addresses of this host, with loopback last. IPv4 comes first. Link-local addresses are left out, because they
+ * mean nothing on other hosts.
  */
 function reachableAddresses(
   { host, port }: HostAndPort,

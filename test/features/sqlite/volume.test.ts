@@ -51,7 +51,7 @@ function memberWith(mebibytes: number, version: number) {
   const send = (statements: readonly string[], more: Partial<SqlCommand> = {}): string => {
     const gauges = engine.replies.findLast(({ type }) => type === "progress") as FileGauges;
     const commands = statements.map((sql) => {
-      const limits = limitsOf({ version, maxBytes: 2 ** 33 }, gauges, sql.startsWith("DELETE"));
+      const limits = limitsOf({ maxBytes: 2 ** 33 }, gauges, sql.startsWith("DELETE"));
       return encodeCommand(commandOf(sql, { version, ...limits, ...more }));
     });
     engine.push(
@@ -73,11 +73,9 @@ function memberWith(mebibytes: number, version: number) {
   return { engine, run, send };
 }
 
-it("an endless insert fails in both versions, and a write that fits succeeds", () => {
-  for (const version of [1, 2]) {
-    const { run } = memberWith(40, version);
-    deepEqual([run(fill("t", 1_000)), run(fill("t", 9)), run(fill("t", 7))], ["full", "full", "ok"]);
-  }
+it("an endless insert fails, and a write that fits succeeds", () => {
+  const { run } = memberWith(40, 2);
+  deepEqual([run(fill("t", 1_000)), run(fill("t", 9)), run(fill("t", 7))], ["full", "full", "ok"]);
 });
 
 it("rewritten pages, reused pages and temporary files count too", () => {
