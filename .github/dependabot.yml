@@ -25,5 +25,6 @@ updates:
       - dependency-name: "dns-packet"
       - dependency-name: "modern-tar"
       - dependency-name: "preact"
+      - dependency-name: "proxy-from-env"
     commit-message:
       prefix: build

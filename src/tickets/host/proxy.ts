@@ -4,7 +4,8 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 // Default imports, because a named import would not see a `globalAgent` that the application assigns.
 import http from "node:http";
 import https from "node:https";
-import { BlockList, isIP, type Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
+import { getProxyForUrl } from "proxy-from-env";
 import { TicketObjection } from "../../discovery/index.ts";
 import { runningEnv, withAnySignal } from "../../env/index.ts";
 import { fieldAt } from "../validation-helpers.ts";
@@ -83,43 +84,13 @@ function proxiesFor(url: URL): readonly NamedRoute[] {
   if (dispatcher?.constructor?.name.includes("Proxy") && env["NODE_TLS_REJECT_UNAUTHORIZED"] !== "0")
     routes.push({ name: "with the global dispatcher", get: (signal) => fetchJson(url, signal) });
   const variable = ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"].find((name) => env[name]?.trim());
-  if (variable === undefined || url.protocol === "http:" || isExempt(url, env["no_proxy"] || env["NO_PROXY"] || ""))
-    return routes;
+  // The library only applies `NO_PROXY`, because its result would make `proxy:3128` an HTTPS proxy.
+  if (variable === undefined || url.protocol === "http:" || getProxyForUrl(url.href) === "") return routes;
   const get: Get = async (signal) => {
     const socket = await openTunnel(variable, url, signal);
     return requestJson(url.href, { signal }, { socket }).finally(() => socket.destroy());
   };
   return [...routes, { name: "with the proxy", get }];
-}
-
-/**
- * Matches `NO_PROXY`: `*`, domains with their subdomains, addresses and CIDR ranges. Domains and addresses may have a
- * port.
- */
-export function isExempt({ hostname, port }: URL, list: string): boolean {
-  const bare = (name: string): string => name.replaceAll(/[[\]]|\.$/g, "");
-  const host = bare(hostname);
-  // An IPv6 address has several spellings.
-  const isHost = (name: string): boolean => name === host || (isIP(name) === 6 && isInRange(host, name, 128));
-  return list
-    .toLowerCase()
-    .split(/[\s,]+/)
-    .some((entry) => {
-      if (entry === "*" || isHost(entry)) return true;
-      const [, range = "", bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
-      if (bits !== undefined) return isInRange(host, range, Number(bits));
-      const [, name, only] = /^(?:\*?\.)?(\[.+\]|[^:]+)(?::(\d+))?$/.exec(entry) ?? [];
-      if (name === undefined || (only !== undefined && only !== (port || "443"))) return false;
-      return isHost(bare(name)) || (isIP(host) === 0 && host.endsWith(`.${bare(name)}`));
-    });
-}
-
-function isInRange(host: string, range: string, bits: number): boolean {
-  const version = isIP(range);
-  if (version === 0 || version !== isIP(host) || bits > (version === 4 ? 32 : 128)) return false;
-  const [ranges, family] = [new BlockList(), version === 4 ? "ipv4" : "ipv6"] as const;
-  ranges.addSubnet(range, bits, family);
-  return ranges.check(host, family);
 }
 
 /** Messages never quote the setting, because it may contain a password. */

@@ -9,7 +9,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, beforeEach, it } from "node:test";
 import { promisify } from "node:util";
-import { isExempt } from "../../../src/tickets/host/proxy.ts";
 import { Certificate } from "../../support/access/authority.ts";
 import { program } from "../../support/program.ts";
 import { OpenIdServer } from "./openid-server.ts";
@@ -58,7 +57,7 @@ async function fetched(variables: Record<string, string>, ...args: string[]): Pr
 
 it("keys are fetched through HTTPS_PROXY, with its login, unless NO_PROXY lists the issuer", async () => {
   equal(await fetched({ HTTPS_PROXY }, OUTSIDE), "fetched");
-  equal(await fetched({ HTTPS_PROXY, NO_PROXY: "localhost, 127.0.0.0/8" }, inside.origin), "fetched");
+  equal(await fetched({ HTTPS_PROXY, NO_PROXY: "localhost, 127.0.0.1" }, inside.origin), "fetched");
   deepEqual(tunnels, ["issuer.invalid:443 ada:p@ss", "issuer.invalid:443 ada:p@ss"]);
 });
 
@@ -91,24 +90,11 @@ it("a timeout names the proxy that hangs, and why the direct connection failed",
   match(await fetched({ HTTPS_PROXY }, OUTSIDE), /with the proxy, no response; without it, .*ENOTFOUND/);
 });
 
-it("NO_PROXY matches domains, ports, addresses and ranges", () => {
-  for (const [host, matching, other] of [
-    [
-      "a.shop.example",
-      ["*", "shop.example", ".SHOP.example", "*.example", "x, a.shop.example:443", "shop.example."],
-      ["", "hop.example", "shop.example:80"],
-    ],
-    ["shop.example.", ["shop.example"], ["", "."]],
-    ["10.1.2.3:8443", ["10.1.2.3", "10.0.0.0/8", "10.1.2.3:8443"], ["2.3", "10.2.0.0/16", "10.0.0.0/99", "::/0"]],
-    [
-      "[fd00::1]",
-      ["fd00::1", "fd00:0:0:0:0:0:0:1", "[fd00:0::1]:443", "[fd00::1]:443", "fd00::/8"],
-      ["fe00::/8", "fd00::2", "[fd00::1]:80"],
-    ],
-  ] as const) {
-    deepEqual(
-      [...matching, ...other].filter((list) => isExempt(new URL(`https://${host}`), list)),
-      matching,
-    );
-  }
+it("an issuer in a range of NO_PROXY is reached directly once the proxy has failed", async () => {
+  target = "denied";
+  equal(await fetched({ HTTPS_PROXY, NO_PROXY: "127.0.0.0/8" }, inside.origin), "fetched");
+});
+
+it("a proxy without a scheme uses HTTP", async () => {
+  equal(await fetched({ HTTPS_PROXY: HTTPS_PROXY.replace("http://", "") }, OUTSIDE), "fetched");
 });
