@@ -1,0 +1,12 @@
+import { type CheckedOptions, listensOnLoopback } from "./options.ts";
+
+/**
+ * A node is deployed if it runs in production, or if other hosts can reach it. It must then make some choices that a
+ * node in development may leave to a default.
+ *
+ * @param nodeEnv - the value of NODE_ENV
+ */
+export function isDeployed(options: Pick<CheckedOptions, "listen">, nodeEnv: string | undefined): boolean {
+  // `docker run --env-file` and `set` on Windows keep quotes and spaces as part of the value.
+  return /^\s*(["']?)production\1\s*$/i.test(nodeEnv ?? "") || !listensOnLoopback(options);
+}
