@@ -25,6 +25,7 @@ export function beginCampaign(core: Core, { isTransfer }: { isTransfer: boolean 
   core.role = "candidate";
   core.ballot = new Ballot(core.voters);
   core.isTransferCampaign = isTransfer;
+  core.campaignMs = core.nowMs;
   if (!isTransfer) core.failoverTerm = core.term;
   core.timer.restart();
   for (const voter of core.voters) askForVote(core, voter);

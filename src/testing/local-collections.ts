@@ -65,6 +65,7 @@ class Local {
     const member = {
       conditions: group.conditions,
       incarnation: undefined,
+      isLeader: true,
       isOnline: true,
       failure: undefined,
       peek: (query: unknown) => this.#copy.peek(query),

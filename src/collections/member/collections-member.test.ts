@@ -24,6 +24,7 @@ function memberOf(state: CollectionsState | undefined) {
     member: {
       conditions,
       failure: undefined,
+      isLeader: false,
       peek: () => replica.state,
       timeMs: 0,
       get isOnline() {
@@ -33,7 +34,7 @@ function memberOf(state: CollectionsState | undefined) {
         return replica.incarnation;
       },
     },
-    group: { isLeader: false, position: 0 } as never,
+    group: { position: 0 } as never,
   });
   if (state !== undefined) equal(member.requireState(), state);
   return { member, replica };

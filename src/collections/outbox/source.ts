@@ -23,8 +23,8 @@ export interface OutboxSource {
   readonly kind: "database" | "group";
   readonly env: Env;
   readonly logger: Logger;
-  readonly member: Pick<JoinedMember["member"], "incarnation" | "conditions" | "problems">;
-  readonly group: Pick<Group, "name" | "position" | "isLeader">;
+  readonly member: Pick<JoinedMember["member"], "incarnation" | "isLeader" | "conditions" | "problems">;
+  readonly group: Pick<Group, "name" | "position">;
   readonly when: Pick<Group["when"], "online">;
   readonly closed: Handle["closed"];
   /** The key of the oldest message. This read is weak, and the others are strong. */
