@@ -27,6 +27,7 @@ interface JoinOptions {
   /** True if the command joins no group. Default: the opposite of `needsPeers`. */
   readonly isBeacon?: boolean;
   readonly dataDir?: string | undefined;
+  readonly storage?: NetworkOptions["storage"];
   readonly relay?: boolean | undefined;
   readonly punch?: boolean | undefined;
 }
@@ -38,7 +39,7 @@ interface JoinOptions {
  */
 export async function asPeer<R>(
   { settings, signals, output }: Pick<CliCall, "settings" | "signals" | "output">,
-  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, relay, punch }: JoinOptions,
+  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, storage, relay, punch }: JoinOptions,
   work: (network: Network, admitsAnyone: boolean) => Promise<R>,
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.requireBootstrap() : settings.bootstrap;
@@ -61,6 +62,7 @@ export async function asPeer<R>(
     advertise,
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
+    storage,
     relay,
     punch,
     zone,

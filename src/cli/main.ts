@@ -65,6 +65,7 @@ async function run(
     return EXIT.done;
   }
   const settings = new Settings(call.values, variables);
+  settings.checkNames();
   let exitCode: number | undefined;
   // A search can take half a minute, and Ctrl-C should not wait for it.
   signals.asked.addEventListener("abort", () => void endSearch(settings));

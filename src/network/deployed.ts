@@ -1,3 +1,4 @@
+import { NodeSettings } from "../settings/index.ts";
 import { type CheckedOptions, listensOnLoopback } from "./options.ts";
 
 /**
@@ -9,4 +10,18 @@ import { type CheckedOptions, listensOnLoopback } from "./options.ts";
 export function isDeployed(options: Pick<CheckedOptions, "listen">, nodeEnv: string | undefined): boolean {
   // `docker run --env-file` and `set` on Windows keep quotes and spaces as part of the value.
   return /^\s*(["']?)production\1\s*$/i.test(nodeEnv ?? "") || !listensOnLoopback(options);
+}
+
+/**
+ * Reads the two variables that every real node follows. NODE_ENV can make a node need a storage, so the environment
+ * must be able to supply one too.
+ *
+ * @throws `bad-option`
+ */
+export function deploymentOf(options: CheckedOptions): Pick<CheckedOptions, "isDeployed" | "storage"> {
+  const settings = new NodeSettings();
+  return {
+    isDeployed: isDeployed(options, settings.given("NODE_ENV")?.text),
+    storage: options.storage ?? (options.dataDir === undefined ? settings.parseStorage() : undefined),
+  };
 }

@@ -25,6 +25,7 @@ export interface FromEnv {
  */
 export async function optionsFromEnv(overrides: NetworkOptions, variables?: Variables): Promise<FromEnv> {
   const settings = new NodeSettings(variables);
+  settings.checkNames();
   const options = {
     ...overrides,
     secret: overrides.secret ?? settings.secret,
@@ -33,6 +34,7 @@ export async function optionsFromEnv(overrides: NetworkOptions, variables?: Vari
     bootstrap: overrides.bootstrap ?? settings.bootstrap,
     relay: overrides.relay ?? settings.relay,
     dataDir: overrides.dataDir ?? settings.optionalDataDir,
+    storage: overrides.storage ?? (overrides.dataDir === undefined ? settings.parseStorage() : undefined),
     workers: overrides.workers ?? settings.parseWorkers(),
     formation: overrides.formation ?? settings.parseFormation(),
     zone: overrides.zone ?? settings.zone,

@@ -6,6 +6,7 @@ import { checkFinished, RestoreFolder } from "../operate/index.ts";
 import { memoryStorageFactory, openDataDirectory, realFileSystem } from "../storage/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { checkRuntime } from "./check-runtime.ts";
+import { deploymentOf } from "./deployed.ts";
 import { type Node, startNode, type World } from "./node.ts";
 import type { CheckedOptions } from "./options.ts";
 import { closeBeforeExit, warnOfPm2Settings } from "./process-manager-support.ts";
@@ -45,7 +46,8 @@ async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOpt
 }
 
 /** Starts a node on the real clock, network and disk. */
-export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
+export async function openNode(env: Env, name: string, checked: CheckedOptions): Promise<Node> {
+  const options = { ...checked, ...deploymentOf(checked) };
   checkRuntime(options.dataDir);
   warnOfPm2Settings(options);
   warnOfForgottenBackups(options);

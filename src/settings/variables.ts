@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { LIMITS, MosaikError, type OneOrMore, wrongCall } from "../env/index.ts";
 import { isGarbled, NOT_UTF8, plainSecret, problemWithSecret } from "../identity/index.ts";
+import { misspellingIn } from "./variable-names.ts";
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -43,7 +44,7 @@ export function withSettingNames<T>(settings: readonly Pick<Given, "name">[], ma
 const QUOTED = /^(["'])((?:(?!\1).)*)\1$/s;
 /** No valid value of these variables has quotes around it. In a name or tag they are valid, so there they stay. */
 const NEVER_QUOTED =
-  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|ZONE|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
+  /^MOSAIK_(BOOTSTRAP|LISTEN|ADVERTISE|RELAY|WORKERS|EXPECT|FORMATION|STORAGE|ZONE|KUBERNETES_TICKET|S3_VIRTUAL_HOST|\w+_CLAIMS)$/;
 
 /**
  * True if the value cannot work with its quotes. A data directory may already exist under such a name, except on
@@ -79,6 +80,12 @@ export class NodeSettings {
   constructor(variables: Variables = process.env, options: Readonly<Record<string, unknown>> = {}) {
     this.#variables = variables;
     this.#options = options;
+  }
+
+  /** @throws `bad-option` if a variable is misspelled */
+  checkNames(): void {
+    const mistake = misspellingIn(this.#variables);
+    if (mistake !== undefined) throw wrongSetting(mistake);
   }
 
   /** Addresses of nodes, as `Network.create` takes them. */
@@ -134,9 +141,24 @@ export class NodeSettings {
 
   get optionalDataDir(): string | undefined {
     const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
-    if (path === undefined && this.isEmpty("MOSAIK_DATA_DIR"))
+    if (path === undefined && this.isEmpty("MOSAIK_DATA_DIR") && this.given("MOSAIK_STORAGE", "storage") === undefined)
       this.warnings.add("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
     return path;
+  }
+
+  /** @throws `bad-option` */
+  parseStorage(): "memory" | undefined {
+    const given = this.given("MOSAIK_STORAGE", "storage");
+    if (given === undefined) return undefined;
+    if (given.text !== "memory")
+      throw wrongSetting(
+        `${given.name} must be \`memory\`: to keep the data on disk, remove it and set MOSAIK_DATA_DIR`,
+      );
+    const dataDir = this.given("MOSAIK_DATA_DIR", "data-dir");
+    if (dataDir === undefined) return given.text;
+    // An option takes precedence over a variable, but only in favor of the disk.
+    if (given.name === "MOSAIK_STORAGE" && dataDir.name !== "MOSAIK_DATA_DIR") return undefined;
+    throw wrongSetting(`${given.name} is \`memory\`, but ${dataDir.name} is set: remove one of them`);
   }
 
   /**

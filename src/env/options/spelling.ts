@@ -33,7 +33,7 @@ function distanceOf(given: string, name: string): number {
 }
 
 /** Counts letters that are missing, added, wrong, or swapped with their neighbour (optimal string alignment). */
-function editsBetween(a: string, b: string): number {
+export function editsBetween(a: string, b: string): number {
   let [beforeLast, last]: [number[], number[]] = [[], Array.from({ length: b.length + 1 }, (_, column) => column)];
   for (let row = 1; row <= a.length; row++) {
     const current = [row];

@@ -66,7 +66,7 @@ export class Issuer {
   }
 
   /** The options of a node that shows and requires these tickets. */
-  member(lifeMs = HOUR_MS): NodeOptions {
+  member(lifeMs = HOUR_MS): Omit<NodeOptions, "storage"> {
     return { tickets: (self) => this.ticket(self, lifeMs), require: { ticket: this.validator() } };
   }
 }

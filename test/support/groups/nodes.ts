@@ -44,7 +44,7 @@ export interface LogLine {
   readonly message: string;
 }
 
-export interface NodeOptions extends NetworkOptions {
+export interface NodeOptions extends Omit<NetworkOptions, "storage"> {
   /** The name of the node's network. Default: `test`. */
   readonly network?: string;
   /** Default: a separate in-memory storage. */

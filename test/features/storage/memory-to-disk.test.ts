@@ -1,0 +1,3 @@
+import { memoryToDiskScenarios } from "./memory-to-disk-kit.ts";
+
+memoryToDiskScenarios("this build", {});
