@@ -4,7 +4,7 @@
 //   node --import tsx examples/http-service.ts
 //   curl -X POST localhost:8080
 //
-// By default this forms a single-node group. For three nodes, give each MOSAIK_EXPECT=3, the same MOSAIK_SECRET and a different PORT.
+// By default this forms a single-node group. For three nodes, give each MOSAIK_EXPECT=3, the same MOSAIK_SECRET, and its own PORT and MOSAIK_DATA_DIR.
 // Start the first with MOSAIK_LISTEN=127.0.0.1:7100, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7100.
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";

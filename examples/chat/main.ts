@@ -46,7 +46,14 @@ async function start() {
   const { name = process.env["USER"] ?? "anonymous", via = "mdns" } = values;
   const secret = positionals[0] ?? process.env["MOSAIK_SECRET"] ?? randomBytes(16).toString("hex");
   // Log lines would land in the middle of the prompt, so `explainProblems` shows what matters instead.
-  const network = await Network.create("chat", { secret, bootstrap: via, nodeName: name, logger: false });
+  // The history ends when the last participant leaves.
+  const network = await Network.create("chat", {
+    secret,
+    bootstrap: via,
+    nodeName: name,
+    storage: "memory",
+    logger: false,
+  });
   return { name, via, secret, network };
 }
 

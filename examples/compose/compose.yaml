@@ -13,6 +13,8 @@ services:
       # The service name resolves to all replicas.
       MOSAIK_BOOTSTRAP: visits:7000
       MOSAIK_EXPECT: "3"
+      # The data is lost when all replicas stop.
+      MOSAIK_STORAGE: memory
     secrets: [mosaik]
     # Publishes each replica on a free host port.
     ports: ["8080"]

@@ -109,6 +109,9 @@ spec:
             # The number of members needed to form the group. Keep it at 3 when you add replicas.
             - name: MOSAIK_EXPECT
               value: "3"
+            # A Deployment has no volume for each pod. For data that must last, start from orders.yaml.
+            - name: MOSAIK_STORAGE
+              value: memory
           ports:
             - name: mosaik
               containerPort: 7000

@@ -18,6 +18,7 @@ export function commonVariables(project: string): NodeJS.ProcessEnv {
     HOST: "127.0.0.1",
     MOSAIK_EXPECT: "3",
     MOSAIK_SECRET: "a secret for three processes",
+    MOSAIK_STORAGE: "memory",
     NEXT_MANUAL_SIG_HANDLE: "true",
     NEXT_TELEMETRY_DISABLED: "1",
     NODE_OPTIONS: `--import=${pathToFileURL(join(project, "observe.mjs"))}`,

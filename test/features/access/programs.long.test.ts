@@ -113,6 +113,7 @@ async function shop(t: TestContext) {
       {
         ...api.env,
         MOSAIK_SECRET: `${secrets[0]}`,
+        MOSAIK_STORAGE: "memory",
         ISSUER_KEY: privateKey,
         ISSUER_PUBLIC_KEY: publicKey,
         NODE_EXTRA_CA_CERTS: join(tls, "ca.crt"),

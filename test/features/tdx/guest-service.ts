@@ -11,7 +11,7 @@ const Reports = defineMap<string, unknown>("reports");
 const read = (path: string): string => readFileSync(path, "utf8").trim();
 
 const network = await Network.fromEnv("boot", { logger: false });
-const group = network.collections.join("reports", { expect: 2 });
+const group = network.collections.join("reports", { expect: 2, storage: "memory" });
 const reports = group.collection(Reports);
 await group.when.online({ signal: AbortSignal.timeout(300_000) });
 if (process.argv[2] === "host") {

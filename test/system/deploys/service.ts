@@ -28,6 +28,8 @@ const settings = JSON.parse(process.env["SERVICE"] ?? "{}") as Settings;
 const { build, dataDir, jobLog, memberLog, formation, bootstrap = "orders:4000" } = settings;
 const mosaik: typeof Mosaik = await import(pathToFileURL(build).href);
 
+// Unlike the option, the variable also suits the last release.
+if (dataDir === undefined) process.env["MOSAIK_STORAGE"] = "memory";
 const network = await mosaik.Network.create("orders", {
   secret: "a secret of the service's own",
   listen: "0.0.0.0:4000",

@@ -97,6 +97,7 @@ describe("the manifests fit together", () => {
       );
     }
     equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_DATA_DIR"], undefined);
+    equal(variablesOf(visits.get("Deployment visits"))["MOSAIK_STORAGE"], "memory");
   });
 
   it("a pod's name decides whether it may form the group, except in a Deployment, whose pods have no ordinals", () => {

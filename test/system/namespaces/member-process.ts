@@ -21,7 +21,7 @@ const network = await mosaik.Network.create(
   "reach",
   process.env["MOSAIK_LOG"] ? options : { ...options, logger: false },
 );
-const group = network.collections.join("shop", { expect });
+const group = network.collections.join("shop", { expect, storage: "memory" });
 const counters = group.collection(mosaik.defineMap<string, number>("counters"));
 const blobs = group.collection(mosaik.defineMap<number, Uint8Array>("blobs"));
 const locks = group.collection(mosaik.defineLocks("locks"));
