@@ -100,6 +100,8 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   readonly database?: DatabaseSummary;
   /** The timers that are set. Only for a state machine with `onTimer`, unless it is hidden. */
   readonly timers?: number;
+  /** Names of the members that keep the group in memory, without observers. Missing if none has reported that. */
+  readonly inMemoryOn?: readonly string[];
 }
 
 export interface NodeSummary {
@@ -278,6 +280,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     leading?.by.id,
     names.of,
   );
+  const inMemoryOn = views.flatMap(({ by, view }) => (view.isInMemory ? [names.of(by.id)] : [])).sort();
   return {
     id,
     name: nameIn(views) ?? knownName ?? UniqueId.short(id as UniqueId),
@@ -305,6 +308,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     ),
     ...(database && { database }),
     ...(best?.view.timers !== undefined && { timers: best.view.timers }),
+    ...(inMemoryOn.length > 0 && { inMemoryOn }),
     ...summarizeVersion(
       views.map(({ view }) => view),
       leading?.view,

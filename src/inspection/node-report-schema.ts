@@ -154,6 +154,8 @@ const groupReport = object({
   missingIds: optional(texts),
   /** A new node has the address or the name of a missing voter. */
   hasReplacedVoter: optional(boolean),
+  /** This member keeps the group's data in memory, and is no observer. Since 0.13.0. */
+  isInMemory: optional(boolean),
   /** Commands that this member applied. */
   position: optional(number),
   /** Commands applied in a second, over the last half minute. */

@@ -172,3 +172,10 @@ export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string
   );
   return [...answered, ...silent, ...unrenewed];
 }
+
+/** Names the groups that any member keeps in memory. That is no failure, because a deployed node must choose it. */
+export function storageChecks({ reports }: Survey): readonly Check[] {
+  const inMemory = reports.flatMap(({ groups }) => groups.filter(({ isInMemory }) => isInMemory));
+  const names = [...new Set(inMemory.map(({ name }) => `\`${name}\``))].sort();
+  return names.length === 0 ? [] : [{ name: "Storage", isGood: true, text: `in memory: ${names.join(", ")}` }];
+}

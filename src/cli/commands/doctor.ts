@@ -1,7 +1,15 @@
 import { EXIT, oneLine } from "../../terminal/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { inspectNetwork } from "../inspect-network.ts";
-import { type Check, diskChecks, lockChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
+import {
+  type Check,
+  diskChecks,
+  lockChecks,
+  machineChecks,
+  nodeChecks,
+  storageChecks,
+  ticketChecks,
+} from "./doctor-checks.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const GRACE_MS = 3_000;
@@ -24,7 +32,8 @@ where the service runs. Exit codes: 0 all checks passed, 1 a check failed.`,
     const survey = await inspectNetwork({ settings, output }, GRACE_MS, { hasTickets });
     const dataDir = values["data-dir"];
     try {
-      const nodes = nodeChecks(await survey.surveyor.poll(), survey.adviceIfRefused);
+      const answers = await survey.surveyor.poll();
+      const nodes = [...nodeChecks(answers, survey.adviceIfRefused), ...storageChecks(answers)];
       const disk = dataDir === undefined ? [] : [...(await diskChecks(dataDir)), ...(await lockChecks(dataDir))];
       const checks = [...machineChecks(), ...disk, ...tickets, ...nodes];
       output.print({ checks }, textOf(checks));

@@ -31,7 +31,7 @@ const COMMANDS_MAX = 20;
 const LOCKS_MAX = 20;
 const STALL_COLUMNS = ["STALLED QUEUE", "FOR", "OLDEST RUNNING JOB", "WORKER", "RUNNING FOR"];
 const LOCK_COLUMNS = ["LOCK", "KEY", "HOLDER", "HELD AT LEAST", "WAITING"];
-const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "VERSION"];
+const GROUP_COLUMNS = ["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S", "IN MEMORY ON", "VERSION"];
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 const STREAM_COLUMNS = ["STREAM", "PRODUCERS", "CONSUMERS", "SENT", "MISSED"];
 const NODE_COLUMNS = ["NODE", "ZONE", "ADDRESS", "UP", "MEMORY", "DISK FREE", "RELEASE", "ROLES"];
@@ -103,7 +103,9 @@ function groupTable({ groups }: ClusterStatus): string {
     ["REQUIRED COMMANDS", ...groups.map(commandsText)],
   ].filter(([, ...cells]) => cells.some((cell) => cell !== ""));
   const rows = [GROUP_COLUMNS, ...groups.map(groupRow)];
-  return table(rows.map((row, at) => [...row, ...optional.map((column) => column[at] ?? "")]));
+  const isInMemory = groups.some(({ inMemoryOn }) => inMemoryOn !== undefined);
+  const shown = isInMemory ? rows : rows.map((row) => row.toSpliced(GROUP_COLUMNS.indexOf("IN MEMORY ON"), 1));
+  return table(shown.map((row, at) => [...row, ...optional.map((column) => column[at] ?? "")]));
 }
 
 function commandsText(group: GroupSummary): string {
@@ -116,7 +118,7 @@ function commandsText(group: GroupSummary): string {
 }
 
 function groupRow(group: GroupSummary): readonly string[] {
-  const { name, takesWrites, cannotStore, leader, lag, perSecond } = group;
+  const { name, takesWrites, cannotStore, leader, lag, perSecond, inMemoryOn } = group;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
   return [
     name,
@@ -124,6 +126,7 @@ function groupRow(group: GroupSummary): readonly string[] {
     votersText(group),
     `${lag ?? ""}`,
     rate,
+    inMemoryOn === undefined ? "" : namesText(inMemoryOn, "nodes"),
     versionText(group),
   ];
 }

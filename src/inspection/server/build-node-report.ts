@@ -136,6 +136,7 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     ...common,
     name,
     isObserver: member.connections.isObserver,
+    isInMemory: joined.isInMemory || undefined,
     term: member.term,
     leader: member.leader,
     isCatchingUp: health.isCatchingUp || undefined,

@@ -47,6 +47,12 @@ describe("mosaik doctor", () => {
     equal(readdirSync(folder).length, 0);
   });
 
+  it("names the groups that are in memory", async () => {
+    await using _sessions = network.collections.join("sessions", { expect: 1 });
+    await using _observed = network.collections.join("orders", { leadership: "observer" });
+    match((await doctor(address)).stdout, /^✓ Storage +in memory: `sessions`$/m);
+  });
+
   it("finds a disk without Unix sockets", async () => {
     const listen = () => Promise.reject(Object.assign(new Error("no"), { code: "EOPNOTSUPP", syscall: "listen" }));
     deepEqual(await lockChecks(folder), []);
