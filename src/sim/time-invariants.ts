@@ -42,7 +42,7 @@ interface Stamping extends TimeSample {
  *
  * - The time never goes back from one entry to the next.
  * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry
- *   to the next. With `clock: "wall"`, it may also count from a jump.
+ *   to the next. With the wall clock, it may also count from a jump.
  * - The time does not stand still between leaders: a new leader adds what passed since it received its predecessor's
  *   last entry.
  */

@@ -84,7 +84,7 @@ async function captureTimers(member: Member, env: Timing, query: TimerQuery): Pr
       if (raftNode?.isSound !== true || raftNode.replica.position < positionMin) return undefined;
       const { position, restoredIndex, machine } = raftNode.replica;
       const timers = machine.outbox?.timers;
-      // With `clock: "wall"`, the group's clock catches up only when a command needs it.
+      // The group's clock catches up with the wall clocks only when a command needs it.
       const timeMs = Math.max(raftNode.timeMs, raftNode.time.wallMs ?? 0);
       return { raftNode, restoredIndex, captured: { position, timeMs, all: timers && [...timers.values()] } };
     });

@@ -17,7 +17,7 @@ type Own = Pick<RaftNode, "incarnation" | "timeMs">;
  * highest one therefore counts, and a late report never makes an incarnation younger. An age is *exact* if members have
  * passed it on ever since the group formed.
  *
- * With `clock: "wall"`, group time overstates the age if the clock was behind at formation, so an exact age overrides
+ * With the wall clock, group time overstates the age if that clock was behind at formation, so an exact age overrides
  * it.
  *
  * For example, a group runs for a minute, and then all members are down for a day. Afterwards no member has the exact

@@ -9,7 +9,7 @@ const REPORT_EVERY_MS = 10_000;
 const STEP_MS = 100;
 
 /**
- * Tracks the members' wall clocks for a state machine with `clock: "wall"`. A report advances on the local monotonic
+ * Tracks the members' wall clocks for a state machine that follows them. A report advances on the local monotonic
  * clock until the next one replaces it, or until its connection closes.
  *
  * For example, three voters show 09:00, 12:00 and next year. Two of them have reached 12:00, so that is the majority's

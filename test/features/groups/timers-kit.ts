@@ -13,7 +13,7 @@ import { Mails } from "./outbox-kit.ts";
 export interface AlarmOptions {
   /** Version 1 has no timers. */
   version?: number;
-  clock?: "wall";
+  clock?: "pausing";
   /** Added to the time of each timer. */
   extraMs?: number;
   /** The command of a timer whose id starts with `bug` no longer throws. */

@@ -3,6 +3,7 @@ import { defineMachine } from "../../../src/index.ts";
 import { story } from "./story.ts";
 
 const Clock = defineMachine("clock", {
+  clock: "pausing",
   state: () => ({}),
   commands: { now: (_state, _input: null, { timeMs }) => timeMs },
 });

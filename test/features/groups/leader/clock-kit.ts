@@ -5,14 +5,14 @@ import type { NodeOptions, Nodes } from "../../../support/groups/nodes.ts";
 
 export const DAY_MS = 86_400_000;
 
-const define = (clock?: "wall") =>
+const define = (clock?: "pausing") =>
   defineMachine("stamps", {
     clock,
     state: () => ({ count: 0 }),
     commands: { now: () => Date.now(), count: (state) => ++state.count },
   });
-export const Pausing = define();
-export const Wall = define("wall");
+export const Pausing = define("pausing");
+export const Wall = define();
 export type Stamps = Group<typeof Wall>;
 
 /** Asserts that a command sees the true time plus `offsetMs`. */

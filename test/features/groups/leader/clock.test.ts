@@ -1,7 +1,6 @@
-// The group's clock without the option `clock`.
-import { deepEqual, equal } from "node:assert/strict";
+// State machines with `clock: "pausing"`.
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { assertTime, Pausing, type Stamps, Voters, Wall } from "./clock-kit.ts";
+import { assertTime, Pausing, type Stamps, Voters } from "./clock-kit.ts";
 
 /** Starts three pods without disks, lets them idle after `prepare`, and replaces them one at a time. */
 async function deployWhileIdle(nodes: Nodes, prepare: (group: Stamps) => Promise<unknown>, tuning = {}): Promise<void> {
@@ -52,37 +51,4 @@ scenario("an observer's estimate of the time does not count", async (nodes) => {
   await nodes.sleep(10_000);
   for (const name of ["ada", "bob"]) await voters.elect(name);
   await assertTime(nodes, voters.group("bob"), -30_000, 3_000);
-});
-
-scenario("the leader warns once if a command reads `Date` while the clock is over a minute behind", async (nodes) => {
-  const warnings = () => nodes.log.filter(({ message }) => message.includes('add `clock: "wall"`'));
-  const voters = await new Voters(nodes).start(Pausing);
-  const leader = await voters.elect("ada");
-  voters.stepClocks(55_000);
-  await leader.execute("now");
-  voters.stepClocks(10_000);
-  await leader.execute("count");
-  deepEqual(warnings(), []);
-  await leader.execute("now");
-  await leader.execute("now");
-  deepEqual(
-    warnings().map(({ node, level }) => [node, level]),
-    [["ada", "warn"]],
-  );
-  await voters.crashFor(0);
-  await voters.start(Wall);
-  await assertTime(nodes, voters.group("ada"), 65_000);
-  equal(warnings().length, 1);
-});
-
-scenario("replaying an old command causes no warning about the clock", async (nodes) => {
-  const voters = await new Voters(nodes, ["ada"]).start(Pausing);
-  await voters.group("ada").execute("now");
-  await nodes.sleep(70_000);
-  await voters.start(Pausing);
-  await assertTime(nodes, voters.group("ada"), 0, 1_000);
-  deepEqual(
-    nodes.log.filter(({ message }) => message.includes("`Date`")),
-    [],
-  );
 });

@@ -1,6 +1,5 @@
-// State machines with `clock: "wall"`.
+// The wall clock, which is the default of an application's state machine.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { defineMachine } from "../../../../src/index.ts";
 import { Counter, scenario } from "../../../support/groups/nodes.ts";
 import { TwoGroups } from "../../../support/groups/two-groups.ts";
 import { asleep, NAMES, SLEEPLESS, untilAsleep } from "../hibernation-kit.ts";
@@ -116,7 +115,7 @@ scenario("a command that is retried across a jump applies once", async (nodes) =
   equal((await voters.group("cyd").execute("count")).result, 3);
 });
 
-scenario("a deploy adds the option once a majority has it, and removes it without a step back", async (nodes) => {
+scenario("a deploy starts the wall clock once a majority has it, and stops it without a step back", async (nodes) => {
   const voters = await new Voters(nodes).start(Pausing);
   await voters.group("ada").execute("now");
   voters.stepClocks(DAY_MS);
@@ -141,8 +140,7 @@ scenario("a restored group has the time in its first command", async (nodes) => 
 
 scenario("a jump does not make a young group the senior", async (nodes) => {
   const [older, younger] = [["ada"], ["dan", "eve", "fay"]];
-  const { state, commands, queries } = Counter;
-  const fleet = new TwoGroups(nodes, defineMachine("counter", { state, commands, queries, clock: "wall" }));
+  const fleet = new TwoGroups(nodes, Counter);
   await fleet.start(older, { join: { expect: 1 } });
   await fleet.group("ada").execute({ add: 5 });
   await nodes.sleep(10_000);

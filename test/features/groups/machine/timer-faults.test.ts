@@ -25,7 +25,6 @@ function orders({ version = 1, hasReminders = false, isFixed = false }: Build = 
   const kinds = ["renew", ...(hasReminders ? ["remind"] : [])];
   return defineMachine("orders", {
     version,
-    clock: "wall",
     onTimer(id) {
       if (id.startsWith("unknown")) throw new Error("an unknown timer");
       return { [kinds.find((kind) => id.startsWith(kind)) ?? "expire"]: id } as never;

@@ -83,18 +83,21 @@ scenario("a new leader fires the timers of a dead one, also from a snapshot", as
   deepEqual(await rungOn(groups[(leader + 1) % 3] as Alarms), ["tea"]);
 });
 
-for (const clock of ["wall", undefined] as const)
-  scenario(`an outage ${clock ? "counts on a wall clock" : "delays a timer by default"}`, async (nodes) => {
-    const { deploy, deployAll } = alarmsOf(nodes, 3);
-    const build = clock ? { clock } : {};
-    await (await deployAll(build))[0]?.execute({ set: ["tea", 60_000] });
-    await Promise.all(NAMES.map((name) => nodes.network(name).close()));
-    await nodes.sleep(120_000);
-    const [group] = await Promise.all(NAMES.map((name) => deploy(name, build)));
-    deepEqual(await rungOn(group as Alarms), clock ? ["tea"] : []);
-    await nodes.sleep(60_000);
-    deepEqual(await rungOn(group as Alarms), ["tea"]);
-  });
+for (const clock of ["pausing", undefined] as const)
+  scenario(
+    `an outage ${clock ? "delays a timer on the pausing clock" : "counts for a timer by default"}`,
+    async (nodes) => {
+      const { deploy, deployAll } = alarmsOf(nodes, 3);
+      const build = clock ? { clock } : {};
+      await (await deployAll(build))[0]?.execute({ set: ["tea", 60_000] });
+      await Promise.all(NAMES.map((name) => nodes.network(name).close()));
+      await nodes.sleep(120_000);
+      const [group] = await Promise.all(NAMES.map((name) => deploy(name, build)));
+      deepEqual(await rungOn(group as Alarms), clock ? [] : ["tea"]);
+      await nodes.sleep(60_000);
+      deepEqual(await rungOn(group as Alarms), ["tea"]);
+    },
+  );
 
 scenario("a restored backup has its timers", async (nodes) => {
   nodes.invariants.allowRivals();
