@@ -75,7 +75,7 @@ class Counter implements ClassMachine<Command, Query, number, number> {
 }
 
 const leadership = process.argv.includes("--observer") ? "observer" : "normal";
-const machine = defineClassMachine("counter", () => new Counter(1_000, leadership));
+const machine = defineClassMachine("counter", () => new Counter(1_000, leadership), { commands: ["add"] });
 
 const network = await Network.fromEnv("counter");
 // Any `LogStore` fits here, and own-store/sqlite-log.ts has a durable one. Without `storage`, a group uses the node's `dataDir`, or else memory.

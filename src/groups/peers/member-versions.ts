@@ -36,6 +36,11 @@ export class MemberVersions {
     this.#sinceUs = nowUs();
   }
 
+  /** The time that a deploy of the state machine leaves for a rollback. */
+  get versionDelayMs(): number {
+    return this.#settleMs.version;
+  }
+
   /** Discovery has run long enough that any peer not seen yet is down or unreachable. */
   get hasChecked(): boolean {
     return this.#nowUs() - this.#sinceUs >= FIND_MS * 1_000;

@@ -72,7 +72,7 @@ export async function rungOn(group: Alarms): Promise<string[]> {
 }
 
 /** A class that lists each command except `set`, with the id of its timer. */
-export function classAlarms(typeOf: (id: string) => string, addedCommands: string[] = []) {
+export function classAlarms(typeOf: (id: string) => string, commands?: string[]) {
   const create = () => {
     let rung: string[] = [];
     return {
@@ -87,5 +87,5 @@ export function classAlarms(typeOf: (id: string) => string, addedCommands: strin
       },
     };
   };
-  return defineClassMachine("alarms", create, { addedCommands, onTimer: (id) => ({ type: typeOf(id), id }) });
+  return defineClassMachine("alarms", create, { commands, onTimer: (id) => ({ type: typeOf(id), id }) });
 }

@@ -29,7 +29,7 @@ class Theatre {
   }
 }
 
-export const Seats = defineClassMachine("seats", () => new Theatre());
+export const Seats = defineClassMachine("seats", () => new Theatre(), { commands: ["take"] });
 
 export function commands(random: () => number): Command {
   return { type: "take", seat: Math.ceil(random() * 50), guest: random() < 0.5 ? "ada" : "bob" };

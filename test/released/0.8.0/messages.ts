@@ -1,7 +1,7 @@
 // One sample of each message that 0.8.0 added or extended.
 import { readSpec, writeSpec } from "../../../src/collections/state/queue/field-codecs.ts";
 import { encodeDigestRecord, lastDigestRecordIn } from "../../../src/groups/log/digest-record.ts";
-import { tagOf } from "../../../src/groups/machine/added-commands.ts";
+import { tagOf } from "../../../src/groups/machine/listed-commands.ts";
 import { decodeFrame, encodeFrame } from "../../../src/groups/peers/frames.ts";
 import { type IncarnationId, UniqueId } from "../../../src/index.ts";
 import { decodeQuestion, encodeQuestion, TOPIC } from "../../../src/inspection/frames.ts";

@@ -45,5 +45,5 @@ export function tillMachine(price = 1_200) {
       Object.assign(this, ...chunks);
     }
   }
-  return defineClassMachine("till", () => new Till(), { addedCommands: ["refund"] });
+  return defineClassMachine("till", () => new Till(), { commands: ["sell", "refund"] });
 }

@@ -52,7 +52,8 @@ export class TimerPicker {
 
   get #lostCommand(): string | undefined {
     const { compatibility, raftNode } = this.#options.member;
-    return commandLostInRollback(compatibility.own, raftNode?.replica.agreed);
+    const [{ own, lists }, agreed] = [compatibility, raftNode?.replica.agreed];
+    return commandLostInRollback(lists?.complete(own, agreed) ?? own, agreed);
   }
 
   /** Called after each change of the state, and before `pick`. */

@@ -174,7 +174,8 @@ function classes(title: string, parts: ClassParts, details: Details): Change {
 }
 
 const BOTH_NAMES = { names: ["sell", "charge"] };
-const LISTED_TIP = { options: { addedCommands: ["tip"] } };
+const LISTED_TIP = { options: { commands: ["sell", "tip"] } };
+const LISTED = { before: tillClass({ options: { commands: ["sell"] } }) };
 
 export const CHANGES: readonly Change[] = [
   functions("change nothing", {}, { expected: "right" }),
@@ -268,9 +269,9 @@ export const CHANGES: readonly Change[] = [
   classes("change nothing", {}, { expected: "right" }),
   classes("add a command", BOTH_NAMES, { writes: [SALE, RENAMED], expected: "reported" }),
   classes(
-    "add a command, with `addedCommands`",
-    { ...BOTH_NAMES, options: { addedCommands: ["charge"] } },
-    { writes: [SALE, RENAMED], expected: "one-way" },
+    "add a command, with a list of `commands`",
+    { ...BOTH_NAMES, options: { commands: ["sell", "charge"] } },
+    { ...LISTED, writes: [SALE, RENAMED], expected: "one-way" },
   ),
   classes("add a command that the old class throws for", BOTH_NAMES, {
     before: tillClass({ throwsForUnknown: true }),
@@ -285,12 +286,12 @@ export const CHANGES: readonly Change[] = [
   classes(
     "add a field",
     { ...LISTED_TIP, tips: {} },
-    { writes: [SALE, TIP], expected: "silent", caught: /tips is undefined .* but 0/ },
+    { ...LISTED, writes: [SALE, TIP], expected: "silent", caught: /tips is undefined .* but 0/ },
   ),
   classes(
     "add a field, with a default in `restore`",
     { ...LISTED_TIP, tips: { fallback: 0 } },
-    { writes: [SALE, TIP], expected: "one-way" },
+    { ...LISTED, writes: [SALE, TIP], expected: "one-way" },
   ),
   classes("add snapshots", {}, { before: tillClass({ hasSnapshots: false }), expected: "one-way" }),
 ];

@@ -197,18 +197,18 @@ it("`checkHistory` rejects a build that gives an old timer's id another meaning,
   check((id) => ({ expire: { id } }), { expire: () => {} });
 });
 
-it("`checkHistory` lets a class's old timer lead to another command only if that is in `addedCommands`", () => {
+it("`checkHistory` lets a class's old timer lead to another command only if the class lists its commands", () => {
   const history = recordHistory(
     classAlarms(() => "ring"),
     { commands: () => ({ type: "set", id: "tea" }) },
   );
-  const check = (added: string[]) =>
+  const check = (commands?: string[]) =>
     checkHistory(
-      classAlarms(() => "chime", added),
+      classAlarms(() => "chime", commands),
       history,
     );
-  throws(() => check([]), /timer 'tea', but `onTimer` now returns .*'chime'/);
-  check(["chime"]);
+  throws(() => check(), /timer 'tea', but `onTimer` now returns .*'chime'/);
+  check(["set", "ring", "chime"]);
 });
 
 it("the stored forms of timers do not change", () => {

@@ -188,9 +188,12 @@ scenario("timers whose command a voter lacks wait for it, and let others pass", 
   deepEqual(await rungOn(canary), ["tea", "cake", "soup", "new 2", "new 3"]);
 });
 
-scenario("the timers of a class wait only for a command in `addedCommands`", async (nodes) => {
+scenario("the timers of a class wait only for a command that some list lacks", async (nodes) => {
   const deploy = deployer(nodes, 3);
-  const [Old, New] = [classAlarms(() => "ring"), classAlarms((id) => (id === "new" ? "chime" : "ring"), ["chime"])];
+  const [Old, New] = [
+    classAlarms(() => "ring", ["set", "ring"]),
+    classAlarms((id) => (id === "new" ? "chime" : "ring"), ["set", "ring", "chime"]),
+  ];
   for (const name of ["bob", "cyd"]) await deploy(name, Old);
   const canary = await deploy("ada", New);
   await canary.when.online();

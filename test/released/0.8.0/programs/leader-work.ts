@@ -1,4 +1,4 @@
-// Written against version 0.8.0. Later versions must compile and run it unchanged.
+// Written against version 0.8.0, with the upgrade step of 0.13.0 for `addedCommands`. Later versions must compile and run it unchanged.
 import { defineClassMachine, defineQueue, Network } from "mosaik";
 
 class Till {
@@ -17,7 +17,7 @@ class Refund {
 }
 
 const network = await Network.create("shop", { expect: 1, listen: "127.0.0.1:0", logger: false });
-const machine = defineClassMachine("till", () => new Till(), { addedCommands: ["refund"] });
+const machine = defineClassMachine("till", () => new Till(), { commands: ["sell", "refund"] });
 const till = network.groups.join("till", { machine });
 const refunds = network.collections.join("jobs").collection(defineQueue<Refund>("refunds"));
 await till.execute({ type: "sell", cents: 1_200 });

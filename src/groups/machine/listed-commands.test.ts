@@ -1,14 +1,14 @@
 import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { ByteReader, ByteWriter } from "../../wire/index.ts";
-import { nameToAgreeOn, tagOf } from "./added-commands.ts";
 import { defineClassMachine } from "./class-machine.ts";
 import { defineMachine } from "./define.ts";
+import { nameToAgreeOn, tagOf } from "./listed-commands.ts";
 import { type MachineRuntime, runtimeOf } from "./runtime.ts";
 
-const define = (addedCommands: unknown) =>
+const define = (commands: unknown) =>
   defineClassMachine("line", () => ({ apply: (_command: unknown) => 0, query: () => 0 }), {
-    addedCommands: addedCommands as string[],
+    commands: commands as string[],
   });
 
 test("a command's name is the string itself, its tag, or its only field", () => {
@@ -18,10 +18,16 @@ test("a command's name is the string itself, its tag, or its only field", () => 
 });
 
 test("a listed name in a place where the group would miss it is rejected", () => {
-  const { writeCommand } = runtimeOf(define(["leave"]));
+  const { writeCommand } = runtimeOf(define(["join", "leave"]));
   for (const command of [{ action: "leave", id: 1 }, ["leave", 1]])
     throws(() => writeCommand(new ByteWriter(), command), /cannot recognize this command/);
   writeCommand(new ByteWriter(), { type: "join", name: "leave" });
+});
+
+test("a name that the list lacks is rejected", () => {
+  const { writeCommand } = runtimeOf(define(["leave"]));
+  for (const command of ["join", { type: "join", id: 1 }, { join: 1 }])
+    throws(() => writeCommand(new ByteWriter(), command), { code: "bad-option", message: /does not list "join"/ });
 });
 
 /** The name that the sender finds, after checking that the leader finds the same one in the command's bytes. */
@@ -34,12 +40,12 @@ function nameOnBothSides(runtime: MachineRuntime, command: unknown): string | un
   return name;
 }
 
-test("the group agrees only on the listed commands of a class", () => {
+test("the group agrees on the named commands of a class, if it has a list", () => {
   const runtime = runtimeOf(define(["leave"]));
   for (const command of ["leave", { type: "leave", id: 1 }, { leave: 1 }])
     equal(nameOnBothSides(runtime, command), "leave");
-  for (const command of ["join", { type: "join" }, 7]) equal(nameOnBothSides(runtime, command), undefined);
-  equal(nameOnBothSides(runtimeOf(define([])), "leave"), undefined);
+  equal(nameOnBothSides(runtime, 7), undefined);
+  for (const none of [undefined, "unnamed"]) equal(nameOnBothSides(runtimeOf(define(none)), "leave"), undefined);
 });
 
 test("the group agrees on every command of a `defineMachine`", () => {
@@ -51,6 +57,11 @@ test("the group agrees on every command of a `defineMachine`", () => {
 });
 
 test("an invalid list is rejected", () => {
-  for (const names of ["leave", null, [1], [""], ["x".repeat(999)]])
+  for (const names of ["leave", null, [], [1], [""], ["x".repeat(127)]])
     throws(() => define(names), { code: "bad-option" });
+});
+
+test("`addedCommands` is rejected with its replacement", () => {
+  const create = () => ({ apply: () => 0, query: () => 0 });
+  throws(() => defineClassMachine("line", create, { addedCommands: ["leave"] } as never), /all commands in `commands`/);
 });
