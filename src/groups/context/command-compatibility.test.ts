@@ -35,7 +35,6 @@ function backAgain(before: Support | undefined): CommandCompatibility {
     connections: () => connections,
     raftNode: () => raftNode,
     nowUs: () => 0,
-    warn: () => {},
   });
 }
 

@@ -34,6 +34,7 @@ function setUp(agreed: Support, expected?: number, support: CommandSupport = [pe
   const wanted: string[] = [];
   const duties = {
     isServing: true,
+    agreeOnNewQueue: () => {},
     takeBatches: (_session: number, _owner: unknown, batches: readonly NumberedBatch[]) => {
       if (expected === undefined) taken.push(...batches.map(({ number }) => number));
       return expected;

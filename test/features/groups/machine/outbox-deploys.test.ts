@@ -3,44 +3,45 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMachine, deliverJobs } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
-import { loggersOf, Mails, NAMES, serviceOf, shop, workOn } from "../outbox-kit.ts";
+import { loggersOf, Mails, serviceOf, shop, workOn } from "../outbox-kit.ts";
 
 const SKIPPED = /`emit` added no job to queue `mails`/;
-const SWITCHED = /switches to version 2 now.* `audit` was used for the first time.* no longer be rolled back/;
 
-/** All voters have a new build, and the group has not switched to it. It has used `mail`, but not `audit`. */
-async function upgraded(nodes: Nodes, machine = shop()) {
-  const { startAll, deploy } = serviceOf(nodes, 3);
+/** All voters but `cyd` have a new build. The group has used `mail`, but not `audit`. */
+async function almostUpgraded(nodes: Nodes, isCydDown = false) {
+  const { start, startAll, deploy } = serviceOf(nodes, 3);
   await (await startAll(shop({ version: 1 }))).execute({ mail: "old" });
-  const [ada, bob] = [await deploy("ada", machine), await deploy("bob", machine), await deploy("cyd", machine)];
-  return { ada, bob, deploy };
+  if (isCydDown) await nodes.network("cyd").close();
+  return { ada: await deploy("ada", shop()), bob: await deploy("bob", shop()), start, deploy };
 }
 
-scenario("`emit` warns once and not in a replay, until the first use of a command ends the delay", async (nodes) => {
-  const { ada, deploy } = await upgraded(nodes);
+scenario("`emit` warns once and not in a replay, until the last voter has the new queue", async (nodes) => {
+  const { ada, start, deploy } = await almostUpgraded(nodes);
   deepEqual(loggersOf(nodes, SKIPPED), []);
   for (const mail of ["one", "two"]) {
     equal((await ada.execute({ mail })).result, false);
     await nodes.sleep(1_000);
   }
-  await (await deploy("cyd", shop())).compact();
-  equal((await (await deploy("cyd", shop({ version: 1 }))).query("count")).result, 3);
-  for (const name of ["cyd", "observer"]) await deploy(name, shop());
-  deepEqual([loggersOf(nodes, SKIPPED), loggersOf(nodes, SWITCHED)], [NAMES, []]);
-  deepEqual((await ada.executeMany([{ audit: "first" }, { mail: "three" }])).result, [true, true]);
-  equal(loggersOf(nodes, SWITCHED).length, 1);
+  await (await deploy("bob", shop())).compact();
+  equal((await (await deploy("bob", shop({ version: 1 }))).query("count")).result, 3);
+  for (const name of ["bob", "observer"]) await deploy(name, shop());
+  deepEqual(loggersOf(nodes, SKIPPED), ["ada", "bob"]);
+  equal((await (await start("cyd", shop())).execute({ mail: "three" })).result, true);
 });
 
-scenario("without a first use, a new queue takes effect after the delay", async (nodes) => {
-  const { deploy } = serviceOf(nodes, 1);
+scenario("the first command after a sole voter's deploy emits to the new queue", async (nodes) => {
+  const { start, deploy } = serviceOf(nodes, 1);
   await (await deploy("ada", shop({ version: 1 }))).execute({ mail: "old" });
-  const group = await deploy("ada", shop(), { tuning: { versionDelayMs: 10_000 } });
-  equal((await group.execute({ mail: "early" })).result, false);
-  await nodes.sleep(11_000);
-  equal((await group.execute({ mail: "late" })).result, true);
+  equal((await (await start("ada", shop())).execute({ mail: "first" })).result, true);
 });
 
-scenario("a first use does not end the delay of a version that adds no queue", async (nodes) => {
+scenario("an idle group switches to a new queue without a command", async (nodes) => {
+  const { deploy } = await almostUpgraded(nodes);
+  await deploy("cyd", shop());
+  equal(nodes.network("cyd").status().groups[0]?.version, 2);
+});
+
+scenario("a version that adds no queue keeps its delay", async (nodes) => {
   const { deploy } = serviceOf(nodes, 1);
   await (await deploy("ada", shop())).execute({ mail: "old" });
   await (await deploy("ada", shop({ version: 3 }))).execute("confirm");
@@ -49,13 +50,14 @@ scenario("a first use does not end the delay of a version that adds no queue", a
 
 for (const holder of ["cyd", "observer"])
   scenario(
-    `a first use waits for an ${holder === "cyd" ? "unreachable voter" : "older observer"}, and then fails`,
+    `a new command that may emit waits for an ${holder === "cyd" ? "unreachable voter" : "older observer"}, and then fails`,
     async (nodes) => {
-      const { ada, bob, deploy } = await upgraded(nodes);
+      const { ada, bob, deploy } = await almostUpgraded(nodes, holder === "cyd");
       // As for any version, an observer counts while it is connected to the leader, which it is for a while after a strong read.
       const observer = holder === "observer" ? await deploy(holder, shop({ version: 1 })) : undefined;
       const members = [nodes.network(holder).peerId];
-      if (holder === "cyd") await nodes.network(holder).close();
+      await observer?.query("count");
+      if (observer !== undefined) await deploy("cyd", shop());
       await nodes.sleep(2_000);
       await observer?.query("count");
       const startMs = nodes.nowMs();
@@ -72,7 +74,7 @@ for (const holder of ["cyd", "observer"])
       await observer?.query("count");
       const waiting = ada.execute({ audit: "first" });
       await nodes.sleep(500);
-      deepEqual(loggersOf(nodes, SWITCHED), []);
+      equal(nodes.network("ada").status().groups[0]?.version, 1);
       await deploy(holder, shop());
       equal((await waiting).result, true);
     },

@@ -230,16 +230,18 @@ scenario("a leader without the `write` role fires timers", async (nodes) => {
   deepEqual(await rungOn(leader), ["tea"]);
 });
 
-scenario("`setTimer` warns once until its version takes effect, and sets nothing in a replay", async (nodes) => {
-  const { deploy } = alarmsOf(nodes, 1);
+scenario("`setTimer` warns once until all voters have `onTimer`, and sets nothing in a replay", async (nodes) => {
+  const { deploy, deployAll } = alarmsOf(nodes, 3);
   const skipped = () => loggersOf(nodes, /`setTimer` set no timer, because the `version` that added `onTimer`/);
+  await deployAll({ version: 1 });
   await (await deploy("ada", { version: 1 })).executeMany([{ set: ["old", 0] }, { cancel: "none" }]);
-  const group = await deploy("ada", {}, { tuning: { versionDelayMs: 10_000 } });
+  const group = await deploy("ada");
   await group.execute({ cancel: "none" });
   await nodes.sleep(1_000);
   deepEqual(skipped(), []);
   for (const id of ["early", "also early"]) equal((await group.execute({ set: [id, 0] })).result, false);
-  await nodes.sleep(11_000);
+  await nodes.sleep(1_000);
+  for (const name of ["bob", "cyd"]) await deploy(name);
   equal((await group.execute({ set: ["new", 0] })).result, true);
   deepEqual([await rungOn(await deploy("ada")), skipped()], [["new"], ["ada"]]);
 });
@@ -282,12 +284,12 @@ scenario("`mosaik status` counts the timers of a state machine that has them", a
   );
 });
 
-scenario("a new command ends the delay for `onTimer`, and sets the timers that were skipped", async (nodes) => {
+scenario("a new command sets the timers that were skipped", async (nodes) => {
   const { deploy, deployAll } = alarmsOf(nodes, 3);
   await (await deployAll({ version: 1 }))[0]?.execute({ set: ["before the deploy", 100] });
   const group = await deploy("ada");
-  for (const name of ["bob", "cyd"]) await deploy(name);
   equal((await group.execute({ set: ["before the switch", 100] })).result, false);
+  for (const name of ["bob", "cyd"]) await deploy(name);
   await group.execute("backfill");
   equal((await group.execute({ set: ["after it", 100] })).result, true);
   await nodes.sleep(1_000);
