@@ -178,6 +178,18 @@ describe("signatures", () => {
     );
   });
 
+  it("a class's list is encoded as names that no command of 0.12.0 has", () => {
+    const listed: Support = { ...support(2, ["\0outbox a", "add"]), isListed: true };
+    const writer = new ByteWriter();
+    writeSupport(writer, listed);
+    const text = "\x01\x02\x03\x02\0=\x05\0=add\x09\0outbox a";
+    equal(Buffer.from(writer.finish()).toString(), text);
+    deepEqual(readSupport(new ByteReader(Buffer.from(text))), listed);
+    // A leader of 0.12.0 adds its `addedCommands` without the prefix.
+    const mixed = readSupport(new ByteReader(Buffer.from("\x01\x02\x04\x02\0=\x05\0=add\x03abs\x03add")));
+    deepEqual(mixed, { ...support(2, ["abs", "add"]), isListed: true });
+  });
+
   it("a signature is encoded as a command name, which 0.1.0 and 0.2.0 can read", () => {
     for (const [value, text] of [
       [support(2, ["add"]), "\x01\x02\x01\x03add"],
