@@ -19,17 +19,19 @@ const OrderBook = defineMachine("order-book", {
   state: (): State => ({ open: [], recent: new Map() }),
   commands: {
     place(state, order: Order, context) {
-      for (const [id, { atMs }] of state.recent) {
-        if (context.timeMs - atMs < REMEMBER_MS) break;
-        state.recent.delete(id);
-      }
+      const isRecent = ({ atMs }: { atMs: number }): boolean => context.timeMs - atMs < REMEMBER_MS;
       const earlier = state.recent.get(order.id);
-      if (earlier !== undefined) {
+      if (earlier !== undefined && isRecent(earlier)) {
         if (!isDeepStrictEqual(earlier.order, order)) throw new Rejection("id-in-use");
         return earlier.fills;
       }
 
       const fills = new Book(state.open).place(order);
+      // This comes after the rejections, which must leave the state as it is.
+      for (const [id, remembered] of state.recent) {
+        if (isRecent(remembered)) break;
+        state.recent.delete(id);
+      }
       state.recent.set(order.id, { order, fills, atMs: context.timeMs });
       for (const fill of fills) {
         emit(context, Fills, fill); // committed with the order, and becomes exactly one job

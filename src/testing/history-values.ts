@@ -14,8 +14,8 @@ export interface ValueDifference {
 }
 
 /** @throws what the command throws, other than a `Rejection` */
-export function answerCommand(copy: MachineCopy, command: LoggedCommand): RecordedAnswer {
-  const outcome = copy.apply(command);
+export function answerCommand(copy: MachineCopy, command: LoggedCommand, isNew = false): RecordedAnswer {
+  const outcome = copy.apply(command, isNew);
   if (outcome.type === "failed") throw outcome.cause;
   return outcome.type === "applied" ? asStored({ result: outcome.result }) : answerOf(outcome.rejection);
 }

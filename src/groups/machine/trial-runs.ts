@@ -1,3 +1,5 @@
+import { MistakeCheck } from "./mistake-check.ts";
+
 /**
  * Decides which commands a replica tries on an overlay before it runs them: those that threw before.
  *
@@ -6,6 +8,7 @@
  * has not thrown for a while.
  */
 export class Trials {
+  readonly mistakes: MistakeCheck = new MistakeCheck();
   readonly #commands = new Map<string, ThrowingCommand>();
   #watched = 0;
 

@@ -16,20 +16,48 @@ export function copyOf<T>(value: T): T {
  * copy would share that part, or if it is too large to copy in one event-loop tick.
  */
 export function trialCopyOf<T extends object>(state: T): T | undefined {
+  return checkedCopyOf(state, new Copier(new TrialCheck(LIMITS.trialValuesMax)));
+}
+
+/**
+ * Like `trialCopyOf`, with a lower limit, toward which binary data counts too.
+ *
+ * @param references - `split` copies an object once for each place where it is, as a snapshot does
+ */
+export function smallCopyOf<T extends object>(
+  state: T,
+  valuesMax: number,
+  references: "shared" | "split",
+): { readonly copy: T; readonly values: number } | undefined {
+  const check = new TrialCheck(valuesMax, BYTES_PER_VALUE);
+  const copy = checkedCopyOf(state, new Copier(check, references === "split"));
+  return copy && { copy, values: check.values };
+}
+
+function checkedCopyOf<T extends object>(state: T, copier: Copier): T | undefined {
   try {
-    return new Copier(new TrialCheck()).copy(state) as T;
+    return copier.copy(state) as T;
   } catch (cause) {
     if (cause === NOT_COPIED) return undefined;
     throw cause;
   }
 }
 
+/** Copying this many bytes takes about as long as copying one value. */
+const BYTES_PER_VALUE = 256;
 const NOT_COPIED = Symbol("not copied");
 
 /** Counts and validates each object of a state before it is copied. */
 class TrialCheck {
+  values = 0;
   #objects = 0;
-  #values = 0;
+  readonly #valuesMax: number;
+  readonly #bytesPerValue: number;
+
+  constructor(valuesMax: number, bytesPerValue = Number.POSITIVE_INFINITY) {
+    this.#valuesMax = valuesMax;
+    this.#bytesPerValue = bytesPerValue;
+  }
 
   /** @throws NOT_COPIED */
   add(source: object, kind: PlainKind | undefined): void {
@@ -43,12 +71,14 @@ class TrialCheck {
       const table = source as Table;
       this.#addValues(table.values(), table.size);
       if (kind === "map") this.#addValues(table.keys(), table.size);
+    } else if (kind !== "date") {
+      this.#addValues([], Math.floor((source as ArrayBuffer).byteLength / this.#bytesPerValue));
     }
   }
 
   #addValues(values: Iterable<unknown>, count: number): void {
-    this.#values += count;
-    if (this.#values > LIMITS.trialValuesMax) throw NOT_COPIED;
+    this.values += count;
+    if (this.values > this.#valuesMax) throw NOT_COPIED;
     for (const value of values) if (typeof value === "function" || typeof value === "symbol") throw NOT_COPIED;
   }
 }
@@ -68,9 +98,12 @@ class Copier {
   readonly #arrays: unknown[][] = [];
   readonly #tables: (readonly [Table, Table])[] = [];
   readonly #check: TrialCheck | undefined;
+  readonly #splits: boolean;
 
-  constructor(check?: TrialCheck) {
+  /** @param splits - an object gets a new copy each time that it is found. Only `check` then ends a cycle */
+  constructor(check?: TrialCheck, splits = false) {
     this.#check = check;
+    this.#splits = splits;
   }
 
   copy(root: object): object {
@@ -88,6 +121,7 @@ class Copier {
   }
 
   #copyOf(source: object): object {
+    if (this.#splits) return this.#createShallowCopy(source);
     const known = this.#indexOfSource(source);
     if (known !== undefined) return this.#copies[known] as object;
     const copy = this.#createShallowCopy(source);

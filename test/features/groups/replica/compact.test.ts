@@ -3,7 +3,8 @@ import type { MosaikError } from "../../../../src/env/index.ts";
 import { defineClassMachine, defineMachine, defineMap, type Group } from "../../../../src/index.ts";
 import { FileDisk } from "../../../sim/disks/file-disk.ts";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { book, bookings, CHOIR, NAMES, reportOf, serviceOf } from "../bookings-kit.ts";
+import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
+import { type Booking, CHOIR, NAMES, serviceOf } from "../bookings-kit.ts";
 
 const EMAIL = "erase-me@example.com";
 const state = () => ({ users: new Map<number, string>(), bids: 0 });
@@ -136,16 +137,23 @@ scenario("after every member has compacted, three new pods can do without a comm
   for (const pod of pods) deepEqual((await pod.query("all")).result, { users: new Map([[0, EMAIL]]), bids: 3 });
 });
 
-scenario("compacting waits for the replay check, and needs `force` after a changed history", async (nodes) => {
+scenario("compacting waits for the replay check, and needs `force` if a custom snapshot differs", async (nodes) => {
+  const tally = (factor: number) =>
+    defineMachine("tally", {
+      state: () => ({ seats: 0 }),
+      commands: { book: (state, { seats }: Booking) => void (state.seats += factor * seats) },
+      queries: { all: ({ seats }) => seats },
+      snapshot: ({ seats }) => [seats],
+      restore: ([seats = 0]) => ({ seats }),
+    });
   const { start, deploy } = serviceOf(nodes, 1);
-  const first = await deploy("ada", bookings());
-  await first.execute(CHOIR);
-  await book(first, 3);
-  await rejects((await start("ada", bookings(4))).compact(), failure("history-changed"));
-  equal((await (await deploy("ada", bookings())).query("all")).result.booked.get("choir"), 9);
-  await (await start("ada", bookings(4))).compact({ force: true });
-  await nodes.sleep(1_000);
-  equal(reportOf(nodes), "");
+  await (await deploy("ada", tally(1))).execute(CHOIR);
+  await rejects((await start("ada", tally(2))).compact(), failure("history-changed"));
+  equal((await (await deploy("ada", tally(1))).query("all")).result, 9);
+  const changed = await deploy("ada", tally(2));
+  await expectProblem(nodes, "ada", "history-changed", /a different snapshot .* until the next snapshot/);
+  await changed.compact({ force: true });
+  await expectResolved(nodes, "ada", "history-changed", 1_000);
 });
 
 scenario("compacting fails with the reason", async (nodes) => {

@@ -127,7 +127,7 @@ async function bankOf(nodes: Nodes, machine: AnyMachine, count: number) {
   const groups = await Promise.all(NAMES.map((name) => deploy(name)));
   const group = groups.find(({ isLeader }) => isLeader) as Bank;
   await group.execute({ open: count });
-  return { group, name: NAMES[groups.indexOf(group)] as string, deploy };
+  return { group, name: NAMES[groups.indexOf(group)] as string, deploy, start: service.start };
 }
 
 for (const [kind, define] of Object.entries(KINDS)) {
@@ -147,11 +147,13 @@ for (const [kind, define] of Object.entries(KINDS)) {
   });
 
   scenario(`with ${kind}, the replay check and the comparison of replicas still find a difference`, async (nodes) => {
-    const { group, name, deploy } = await bankOf(nodes, define(), 3_000);
+    const { group, name, deploy, start } = await bankOf(nodes, define(), 3_000);
     await group.execute({ pay: 2_999 });
     await nodes.sleep(5_000);
-    const odd = await deploy(name, define(2));
+    await start(name, define(2));
     await expectProblem(nodes, name, "history-changed", /replaying the log gave a different/);
+    await (await deploy(name)).compact();
+    const odd = await deploy(name, define(2));
     await odd.execute({ pay: 1 });
     await nodes.sleep(30_000);
     equal((await odd.query("sum")).result, 2);
