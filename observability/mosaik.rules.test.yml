@@ -717,7 +717,7 @@ tests:
           - exp_labels: { network: shop, group: orders, instance: a, severity: critical }
             exp_annotations:
               summary: "a replayed the log of orders to a different state"
-              description: "A deploy has changed what stored commands do. Roll it back before the next snapshot, then check the results of the commands since the deploy. The node's log names the field."
+              description: "A deploy has changed what stored commands do. Roll it back now, then check the results of the commands since the deploy. The node's log names the field, and says whether the member has halted."
       - { eval_time: 3m, alertname: MosaikHistoryChanged, exp_alerts: [] }
       - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
       - { eval_time: 1m, alertname: MosaikLeaderWorkStopped, exp_alerts: [] }

@@ -16,6 +16,7 @@ import {
 import { type Secret, secretsOf, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
 import type { Timing } from "../driver/raft-driver.ts";
+import { isApplicationMachine, type MachineRuntime } from "../machine/runtime.ts";
 import { type CheckedRule, checkGroupRule } from "../peers/access-rule-options.ts";
 import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
@@ -31,6 +32,7 @@ const JOIN_OPTIONS = [
   "storage",
   "autoRecover",
   "discard",
+  "acceptHistory",
   "from",
   "tuning",
 ] as const;
@@ -177,6 +179,16 @@ export function discardOf(discard: unknown): IncarnationId | undefined {
   if (discard === undefined || UniqueId.is(discard)) return discard as IncarnationId | undefined;
   const problem = "must be an incarnation ID (64 hex digits) from `group.when.rival()` or the log";
   throw badOption("discard", `${problem}, got ${kindOf(discard)}`);
+}
+
+export function acceptHistoryOf(options: object, runtime: MachineRuntime): number | undefined {
+  const given: unknown = Reflect.get(options, "acceptHistory");
+  if (given === undefined) return undefined;
+  if (!isApplicationMachine(runtime))
+    throw badOption("acceptHistory", "is only for your own state machines: remove it");
+  const series = parseNumber(given);
+  if (Number.isSafeInteger(series) && (series as number) > 0) return series as number;
+  throw badOption("acceptHistory", `must be the number from the problem \`history-changed\`, got ${kindOf(given)}`);
 }
 
 function factorOf(options: object): number {

@@ -81,7 +81,7 @@ async function captureTimers(member: Member, env: Timing, query: TimerQuery): Pr
   for (;;) {
     const { raftNode, restoredIndex, captured } = await until(() => {
       const { raftNode } = member;
-      if (raftNode?.isSound !== true || raftNode.replica.position < positionMin) return undefined;
+      if (raftNode?.isQueryable !== true || raftNode.replica.position < positionMin) return undefined;
       const { position, restoredIndex, machine } = raftNode.replica;
       const timers = machine.outbox?.timers;
       // The group's clock catches up with the wall clocks only when a command needs it.

@@ -108,6 +108,11 @@ export class DigestComparison {
     return peer === this.#self ? this.#isHistoryChanged() : this.#reports.get(peer)?.isHistoryChanged === true;
   }
 
+  /** True if all voters have reported this digest, and none of them a changed history. */
+  isUnanimous(own: OwnDigest): boolean {
+    return this.#votesOf(this.#groupByDigest(own)[0] ?? []) === this.#voters().length;
+  }
+
   /** Counts those of these members that vote in a comparison. */
   #votesOf(side: readonly PeerId[]): number {
     return this.#voters().filter((peer) => side.includes(peer) && !this.hasChangedHistory(peer)).length;

@@ -2,13 +2,17 @@ import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../catch-up/load-store.ts";
 import type { MemberContext } from "../context/member-context.ts";
+import { type DigestRecord, lastDigestRecordIn } from "../log/digest-record.ts";
 import { appliedIn, type CommandPlace, doubtsIn, failuresIn } from "../log/failure-records.ts";
 import { whileCommandsRun } from "../machine/deterministic-globals.ts";
 import type { MachineInstance } from "../machine/runtime.ts";
 import { FailedCommands } from "../replica/failed-commands.ts";
+import { changedFields, digestFields } from "../replica/field-digests.ts";
 import { type AppliedBatch, type FailedCommand, machineFailed, Replica } from "../replica/replica.ts";
 import { SnapshotDecoder } from "../replica/snapshot-format.ts";
+import { stateViewOf } from "../replica/state-view.ts";
 import { Pause } from "../replica/time-slicing.ts";
+import { describesState, haltText, isBinding, mustHalt } from "./changed-history.ts";
 
 /** Maximum attempts to read a store that keeps changing during the read. */
 const LOADS_MAX = 3;
@@ -45,7 +49,8 @@ interface Replayed {
  * @param range - entries after `upTo` are skipped; the result reaches at least `from`
  * @param known - commands that failed in this log
  * @returns undefined if the store changed during every attempt
- * @throws `machine-failed`, including when this build throws for a command that the log marks as applied
+ * @throws `machine-failed`, including when this build throws for a command that the log marks as applied, or gets a
+ * different state than the group had
  */
 export async function replayStore(
   context: MemberContext,
@@ -65,7 +70,15 @@ export async function replayStore(
     const replica = emptyReplica(context, { failures, onBatch });
     replica.checkStore(log?.snapshot?.state, log?.entries ?? []);
     if (replica.failure !== undefined) throw machineFailed(replica.failure, "not-applied");
-    const last = log && (await replay(replica, log, pause, upTo));
+    const record = lastDigestRecordIn(log?.entries ?? [], upTo);
+    const check = record && {
+      index: record.index,
+      // `assertNoneLost` has the better error for a command that throws.
+      run: async () => {
+        if (unrecorded.length === 0) await haltIfChanged(context, replica, record, pause);
+      },
+    };
+    const last = log && (await replay(replica, log, pause, upTo, check));
     // A command damaged the state. It is now known to fail, so the next attempt gets further.
     if (replica.damage !== undefined) load = -1;
     else if (log !== undefined && last !== undefined && last.index >= from) {
@@ -75,6 +88,22 @@ export async function replayStore(
     }
   }
   return undefined;
+}
+
+/** Halts a replica that is at the index of a binding record, and does not match it. */
+async function haltIfChanged(
+  context: MemberContext,
+  replica: Replica,
+  record: DigestRecord,
+  pause: Pause,
+): Promise<void> {
+  if (!isBinding(record, context) || !describesState(record, replica) || replica.failure !== undefined) return;
+  const steps = digestFields(stateViewOf(replica), record);
+  let step = steps.next();
+  for (; step.done !== true; step = steps.next()) if (pause.isDue) await pause.take();
+  const changed = changedFields(record, step.value, replica.plainFields.current);
+  if (changed !== undefined && mustHalt(record, changed, context))
+    replica.halt(undefined, "?", haltText(record, changed));
 }
 
 /**
@@ -177,6 +206,7 @@ export async function copyState(
 /**
  * Applies a stored log.
  *
+ * @param check - runs after the entry with that index
  * @returns the last position, or undefined if an entry is missing or the state is damaged
  */
 async function replay(
@@ -184,6 +214,7 @@ async function replay(
   { snapshot, entries }: StoreContent,
   pause: Pause,
   upTo: Index,
+  check?: { readonly index: Index; readonly run: () => Promise<void> },
 ): Promise<LogPosition | undefined> {
   let last: LogPosition = { index: 0, term: 0 };
   if (snapshot !== undefined) {
@@ -197,6 +228,7 @@ async function replay(
       whileCommandsRun(() => replica.apply(entry));
       if (replica.damage !== undefined) return undefined;
       last = { index: entry.index, term: entry.term };
+      if (entry.index === check?.index) await check.run();
     }
     if (replica.failure !== undefined) throw machineFailed(replica.failure, "not-applied");
     // A single entry can be a megabyte, so the clock is checked after each one.

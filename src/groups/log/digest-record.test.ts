@@ -20,3 +20,9 @@ test("a truncated record is skipped, and no changed byte makes the decoder throw
     for (let byte = 0; byte < 256; byte++) doesNotThrow(() => lastDigestRecordIn([entryOf(STORED.with(at, byte))]));
   }
 });
+
+test("a series follows the bytes of 0.8.0", () => {
+  const stored = Buffer.concat([STORED, Buffer.of(5)]);
+  deepEqual(Buffer.from(encodeDigestRecord({ ...RECORD, series: 5 })), stored);
+  deepEqual(lastDigestRecordIn([entryOf(stored)]), { ...RECORD, series: 5 });
+});

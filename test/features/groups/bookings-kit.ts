@@ -1,8 +1,9 @@
-import { Rejection } from "../../../src/env/index.ts";
+import { rejects } from "node:assert/strict";
+import { MosaikError, Rejection } from "../../../src/env/index.ts";
 import { THIS_CODE } from "../../../src/groups/api/group-registry.ts";
 import { type AnyMachine, defineMachine, type Group } from "../../../src/groups/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
-import type { NodeOptions, Nodes } from "../../support/groups/nodes.ts";
+import { expectErrors, type NodeOptions, type Nodes } from "../../support/groups/nodes.ts";
 
 export type Booking = { guest: string; seats: number };
 export const CHOIR = { book: { guest: "choir", seats: 9 } };
@@ -28,13 +29,22 @@ export type Bookings = Group<ReturnType<typeof bookings>>;
 export function serviceOf(nodes: Nodes, expect: number, snapshotEveryEntries = 1_000) {
   const disks = new Map<string, SimDisk>();
   const code = { ...THIS_CODE, compareEveryMs: 3_000 };
-  const start = async (name: string, machine: AnyMachine, options: NodeOptions = {}): Promise<Bookings> => {
+  const start = async (
+    name: string,
+    machine: AnyMachine,
+    { acceptHistory, ...options }: NodeOptions & { acceptHistory?: number } = {},
+  ): Promise<Bookings> => {
     if (nodes.has(name)) await nodes.network(name).close();
     const disk = disks.get(name) ?? new SimDisk(name, nodes.world.random.fork(name));
     disks.set(name, disk);
     const network = await nodes.start(name, { disk, code, ...options });
     const role = name === "observer" ? ({ leadership: "observer" } as const) : { expect };
-    return network.groups.join("shop", { ...role, machine, tuning: { snapshotEveryEntries } }) as unknown as Bookings;
+    return network.groups.join("shop", {
+      ...role,
+      machine,
+      acceptHistory,
+      tuning: { snapshotEveryEntries },
+    }) as unknown as Bookings;
   };
   const deploy = async (...build: Parameters<typeof start>): Promise<Bookings> => {
     const group = await start(...build);
@@ -63,6 +73,18 @@ export const reporters = (nodes: Nodes) =>
   nodes.log.filter(({ fields }) => fields.problem === "history-changed").map(({ node }) => node);
 export const hasAlert = (nodes: Nodes): boolean =>
   /^mosaik_group_history_changed\{.*\} 1$/m.test(nodes.network("ada").metrics());
+
+/** Waits until this member has halted for a changed history. @returns the number to pass as `acceptHistory` */
+export async function halted(nodes: Nodes, group: Pick<Bookings, "when">, message = /./): Promise<number> {
+  let series = Number.NaN;
+  await rejects(group.when.reaches(Number.MAX_SAFE_INTEGER, { timeoutMs: 20_000 }), (error: Error) => {
+    series = Number(/`acceptHistory: (\d+)`/.exec(error.message)?.[1]);
+    return MosaikError.is(error, "machine-failed") && series > 0 && message.test(error.message);
+  });
+  const errors = nodes.log.filter(({ level, message }) => level === "error" && message.includes("`acceptHistory: "));
+  expectErrors(nodes, ...errors.map(({ message }) => message));
+  return series;
+}
 
 export async function book(group: Bookings, count: number, prefix = "guest"): Promise<void> {
   for (let at = 0; at < count; at++) await group.execute({ book: { guest: `${prefix}-${at}`, seats: 1 } });

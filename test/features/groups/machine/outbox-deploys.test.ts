@@ -4,6 +4,7 @@ import { defineMachine, deliverJobs } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
 import { loggersOf, Mails, serviceOf, shop, workOn } from "../outbox-kit.ts";
+import { halted } from "../bookings-kit.ts";
 
 const SKIPPED = /`emit` added no job to queue `mails`/;
 
@@ -113,38 +114,20 @@ scenario("a forgotten `version` and a removed queue are named, and a rollback un
   );
 });
 
-scenario("the replay check covers undelivered messages", async (nodes) => {
-  const { deploy } = serviceOf(nodes, 1);
+scenario("a member whose replay has changed a message halts, and delivers nothing", async (nodes) => {
+  const { start, deploy } = serviceOf(nodes, 1);
   await (await deploy("ada", shop())).execute({ mail: "ada" });
-  await deploy("ada", shop());
-  deepEqual(nodes.network("ada").status().problems, []);
-  await deploy("ada", shop({ suffix: "!" }));
-  await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
+  const changed = await start("ada", shop({ suffix: "!" }));
+  const early = workOn(nodes, "ada");
+  deliverJobs(changed, early.jobs, Mails);
+  await halted(nodes, changed, /state in `mosaik:outbox`/);
+  await nodes.sleep(15_000);
+  const group = await deploy("ada", shop());
+  const { jobs, values } = workOn(nodes, "ada");
+  deliverJobs(group, jobs, Mails);
+  await nodes.sleep(5_000);
+  deepEqual([early.values, values], [[], ["ada"]]);
 });
-
-for (const [way, expected] of [
-  ["a rollback", "ada"],
-  ["a forced compaction", "ada!"],
-]) {
-  scenario(`messages that a replay has changed wait for ${way}`, async (nodes) => {
-    const { deploy } = serviceOf(nodes, 1);
-    await (await deploy("ada", shop())).execute({ mail: "ada" });
-    const deliver = async (machine: ReturnType<typeof shop>) => {
-      const group = await deploy("ada", machine);
-      const { jobs, values } = workOn(nodes, "ada");
-      deliverJobs(group, jobs, Mails);
-      await nodes.sleep(15_000);
-      return { group, values };
-    };
-    let service = await deliver(shop({ suffix: "!" }));
-    deepEqual([...service.values], []);
-    await expectProblem(nodes, "ada", "outbox-stuck", /different messages for old commands.*roll back/);
-    if (way === "a rollback") service = await deliver(shop());
-    else await service.group.compact({ force: true });
-    await nodes.sleep(5_000);
-    deepEqual(service.values, [expected]);
-  });
-}
 
 scenario("the comparison of replicas repairs a member whose messages differ", async (nodes) => {
   const { startAll, deploy } = serviceOf(nodes, 3);

@@ -6,6 +6,7 @@ import { expectErrors, type Nodes, scenario } from "../../../support/groups/node
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { deployer } from "../../../support/groups/redeploy.ts";
 import { collect } from "../../sqlite/backup-kit.ts";
+import { halted } from "../bookings-kit.ts";
 import { SECRET, statusOf } from "../cluster-status.ts";
 import { asleep, untilAsleep } from "../hibernation-kit.ts";
 import { loggersOf, Mails, NAMES, serviceOf } from "../outbox-kit.ts";
@@ -16,7 +17,7 @@ function alarmsOf(nodes: Nodes, expect: number) {
   const deploy = async (name: string, build: AlarmOptions = {}, options?: OpenOptions) =>
     (await service.deploy(name, alarms(build), options)) as unknown as Alarms;
   const deployAll = (build: AlarmOptions = {}) => Promise.all(NAMES.map((name) => deploy(name, build)));
-  return { deploy, deployAll };
+  return { start: service.start, deploy, deployAll };
 }
 
 function setMany(group: Alarms, prefix: string, count: number, inMs: number) {
@@ -246,14 +247,13 @@ scenario("`setTimer` warns once until all voters have `onTimer`, and sets nothin
   deepEqual([await rungOn(await deploy("ada")), skipped()], [["new"], ["ada"]]);
 });
 
-scenario("timers that a replay has changed are reported, and wait for a rollback", async (nodes) => {
-  const { deploy } = alarmsOf(nodes, 1);
+scenario("a member whose replay has changed a timer halts, and fires nothing", async (nodes) => {
+  const { start, deploy } = alarmsOf(nodes, 1);
   await (await deploy("ada")).execute({ set: ["tea", 20_000] });
-  const changed = await deploy("ada", { extraMs: -19_000 });
-  await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:timers` than/);
-  await expectProblem(nodes, "ada", "timers-delayed", /different timers for old commands.*roll back/);
-  deepEqual(await rungOn(changed), []);
+  await halted(nodes, await start("ada", alarms({ extraMs: -19_000 })), /state in `mosaik:timers` than/);
+  await nodes.sleep(5_000);
   const group = await deploy("ada");
+  deepEqual(await rungOn(group), []);
   await nodes.sleep(20_000);
   deepEqual(await rungOn(group), ["tea"]);
 });
