@@ -112,3 +112,20 @@ export function isProofOfEnd(error: unknown): boolean {
   }
   return error.failure === "wrong-peer" || (cause as { code?: unknown } | undefined)?.code === "ECONNREFUSED";
 }
+
+/**
+ * Narrows a failed dial to the addresses at which the peer was reached before, if those prove its exit. The other ones
+ * never led to it from here, so a firewall explains their silence.
+ *
+ * @param failures - by numeric address
+ * @param all - the failure of the whole dial
+ */
+export function proofOfEndAt(
+  reached: readonly Address[],
+  failures: ReadonlyMap<Address, unknown>,
+  all: DialError,
+): DialError | undefined {
+  const there = [...failures].flatMap(([address, error]) => (reached.includes(address) ? [error] : []));
+  if (there.length === 0 || !there.every(isProofOfEnd) || isProofOfEnd(all)) return undefined;
+  return new DialError(all.failure, all.message, new AggregateError(there));
+}

@@ -2,7 +2,7 @@ import { type Env, LIMITS, type OpenWaits } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Link } from "../wire/index.ts";
 import { type AddressRaceInit, raceAddresses } from "./address-race.ts";
-import { withDeadline } from "./dial-helpers.ts";
+import { proofOfEndAt, withDeadline } from "./dial-helpers.ts";
 import type { DialLimiter } from "./dial-limiter.ts";
 import { LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import type { AttemptOptions, LinkInitiator } from "./link-initiator.ts";
@@ -20,7 +20,7 @@ interface PeerDialerOptions {
   readonly handshakes: OpenWaits;
   readonly limiter: DialLimiter;
   readonly initiator: LinkInitiator;
-  readonly routes: Pick<Routes, "dial" | "onReached">;
+  readonly routes: Pick<Routes, "dial" | "onReached" | "reachedAt">;
   readonly onBug: (cause: unknown) => void;
 }
 
@@ -69,23 +69,40 @@ export class PeerDialer {
     return this.#options.routes.dial(id, options.signal, { direct, relayed, isEssential });
   }
 
-  #raceAddresses<T extends Link | Connection>(
+  async #raceAddresses<T extends Link | Connection>(
     peer: PeerAddress,
     signal: AbortSignal,
     attempt: AddressRaceInit<T>["attempt"],
   ): Promise<T> {
     const reached = peer.id === undefined ? undefined : this.#reached.get(peer.id);
-    return raceAddresses<T>({
-      env: this.#options.env,
-      addresses: reached === undefined ? peer.addresses : [reached, ...peer.addresses],
-      signal,
-      resolve: (address, either) => this.resolveAddress(address, either, LIMITS.handshakeTimeoutMs),
-      attempt,
-      // A peer that was dialled by id rejects us at every address. Without an id, another peer may answer at the next
-      // address.
-      isFinal: (cause) => !(cause instanceof DialError) && !(cause instanceof LinkRefused && peer.id === undefined),
-      discard: (late) => late.destroy(),
-    });
+    const advertised = new Set<Address>();
+    const failures = new Map<Address, unknown>();
+    try {
+      return await raceAddresses<T>({
+        env: this.#options.env,
+        addresses: reached === undefined ? peer.addresses : [reached, ...peer.addresses],
+        signal,
+        resolve: async (address, either) => {
+          const found = await this.resolveAddress(address, either, LIMITS.handshakeTimeoutMs);
+          if (peer.addresses.includes(address)) for (const one of found) advertised.add(one);
+          return found;
+        },
+        attempt: (address, either, onAnswer) => {
+          const attempting = attempt(address, either, onAnswer);
+          attempting.catch((cause: unknown) => failures.set(address, cause));
+          return attempting;
+        },
+        // A peer that was dialled by id rejects us at every address. Without an id, another peer may answer at the next
+        // address.
+        isFinal: (cause) => !(cause instanceof DialError) && !(cause instanceof LinkRefused && peer.id === undefined),
+        discard: (late) => late.destroy(),
+      });
+    } catch (cause) {
+      if (!(cause instanceof DialError) || peer.id === undefined || signal.aborted) throw cause;
+      const known = this.#options.routes.reachedAt(peer.id);
+      // A peer that has moved has left its previous address too.
+      throw (known.some((address) => advertised.has(address)) && proofOfEndAt(known, failures, cause)) || cause;
+    }
   }
 
   /** Closes the connection after the TLS handshake. The address is tried first from now on. */

@@ -49,10 +49,12 @@ export class Routes {
   /** The host at the other end of the last direct connection with each peer. */
   readonly #lastHosts = new Map<PeerId, string>();
   /**
-   * The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a
+   * The addresses at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a
    * different host.
    */
-  readonly #reachedHosts = new Map<PeerId, readonly string[]>();
+  readonly #reached = new Map<PeerId, readonly Address[]>();
+  /** The peers that `locate` was called with. */
+  readonly #wanted = new Map<PeerId, true>();
   /** The addresses at which `#probePeerAddressesOnce` last tried each peer. */
   readonly #located = new Map<PeerId, string>();
   #ownAddresses: readonly Address[] = [];
@@ -76,7 +78,7 @@ export class Routes {
   onLink({ remoteId, remoteAddress, relay, isInitiator }: Link): void {
     this.checkOwnAddresses();
     const host = parseAddress(remoteAddress)?.host;
-    const isFromElsewhere = host === undefined || this.#reachedHosts.get(remoteId)?.includes(host) === false;
+    const isFromElsewhere = host === undefined || this.#reached.get(remoteId)?.map(hostOf).includes(host) === false;
     if (!isInitiator && isFromElsewhere) this.#forgetHosts(remoteId);
     if (relay !== undefined) this.#scheduleDirectProbe();
     else if (host !== undefined) setNewest(this.#lastHosts, remoteId, host);
@@ -85,10 +87,20 @@ export class Routes {
 
   /** Called when a peer has proved its id at a numeric address that this node dialed. */
   onReached(peer: PeerId, address: Address): void {
+    const others = this.reachedAt(peer).filter((other) => other !== address);
+    setNewest(this.#reached, peer, [address, ...others].slice(0, LIMITS.addressesMax));
+  }
+
+  /** The numeric addresses at which this node has reached the peer, since either of them last seemed to move. */
+  reachedAt(peer: PeerId): readonly Address[] {
     this.checkOwnAddresses();
-    const host = hostOf(address);
-    const others = (this.#reachedHosts.get(peer) ?? []).filter((other) => other !== host);
-    setNewest(this.#reachedHosts, peer, [host, ...others].slice(0, LIMITS.addressesMax));
+    return this.#reached.get(peer) ?? [];
+  }
+
+  /** See `Endpoint.locate`. */
+  locate(peer: PeerId): void {
+    setNewest(this.#wanted, peer, true);
+    this.#scheduleAddressProbes();
   }
 
   /**
@@ -105,7 +117,7 @@ export class Routes {
     const [before, now] = [this.#ownAddresses, this.#options.ownAddresses()];
     this.#ownAddresses = now;
     if (before.every((address) => now.includes(address))) return;
-    for (const known of [this.#lastHosts, this.#reachedHosts, this.#located]) known.clear();
+    for (const known of [this.#lastHosts, this.#reached, this.#located]) known.clear();
     this.#scheduleAddressProbes();
   }
 
@@ -115,7 +127,7 @@ export class Routes {
   }
 
   hasReached(peer: PeerId): boolean {
-    return this.#reachedHosts.has(peer);
+    return this.#reached.has(peer);
   }
 
   close(): void {
@@ -183,7 +195,7 @@ export class Routes {
   }
 
   #wasSeenAt(peer: PeerId, hosts: ReadonlySet<string>): boolean {
-    return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
+    return [this.#lastHosts.get(peer) ?? "", ...this.reachedAt(peer).map(hostOf)].some((host) => hosts.has(host));
   }
 
   /**
@@ -191,14 +203,14 @@ export class Routes {
    * again.
    */
   #forgetHosts(peer: PeerId): void {
-    const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
+    const wasKnown = [this.#lastHosts.delete(peer), this.#reached.delete(peer)].includes(true);
     if (!wasKnown) return;
     this.#located.delete(peer);
     this.#scheduleAddressProbes();
   }
 
   #scheduleAddressProbes(): void {
-    if (this.#isClosed || this.source?.hasRelays !== true) return;
+    if (this.#isClosed || (this.source?.hasRelays !== true && this.#wanted.size === 0)) return;
     this.#locating ??= this.#options.env.after(LOCATE_AFTER_MS, () => {
       this.#locating = undefined;
       for (const link of this.#options.watchedLinks()) this.#probePeerAddressesOnce(link);
@@ -211,9 +223,11 @@ export class Routes {
    */
   #probePeerAddressesOnce({ remoteId: peer, protocol }: Link): void {
     const addresses = this.source?.addressesOf(peer) ?? [];
+    const isWanted = this.#wanted.has(peer);
+    if (!isWanted && this.source?.hasRelays !== true) return;
     if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;
     setNewest(this.#located, peer, addresses.join());
-    if (!this.#wasSeenAt(peer, new Set(addresses.map(hostOf))))
+    if ((isWanted && !this.hasReached(peer)) || !this.#wasSeenAt(peer, new Set(addresses.map(hostOf))))
       void this.#options.answersDirectly(peer, addresses, protocol);
   }
 

@@ -209,3 +209,38 @@ scenario("a member in memory does not recover a group next to a voter on disk", 
   deepEqual(recoverers(nodes), []);
   match(problemsOf(nodes, "script3", "waiting"), /on disk.*`--data-dir`/);
 });
+
+/** Members that also advertise `second(place)`, and have acknowledged the value 7. */
+async function startWithTwoAddresses(nodes: Nodes, second: (place: number) => string): Promise<Counters[]> {
+  const groups: Counters[] = [];
+  for (const [at, name] of namesOf(3).entries())
+    groups.push(...(await nodes.join([name], OPTIONS, { advertise: [`10.0.0.${at + 1}:7000`, second(at + 1)] })));
+  await groups[0]?.execute({ add: 7 });
+  await nodes.sleep(2_000);
+  return groups;
+}
+
+// The lower id dials, so one of these survivors has dialed neither of the others.
+for (const [at, survivor] of namesOf(3).entries()) {
+  scenario(
+    `${survivor} recovers although the voters also advertise an address that a firewall closes`,
+    async (nodes) => {
+      const closed = (place: number): string => `203.0.113.${place}:7000`;
+      for (const place of [1, 2, 3]) nodes.wire.crash(closed(place), { silent: true });
+      const groups = await startWithTwoAddresses(nodes, closed);
+      for (const name of namesOf(3)) if (name !== survivor) nodes.kill(name);
+      await nodes.sleep(DEAD_MS + 20_000);
+      deepEqual(recoverers(nodes), [survivor]);
+      equal(await counted(groups[at] as Counters, "strong"), 7);
+    },
+  );
+}
+
+scenario("a refusal at an address that never led to a voter does not prove its exit", async (nodes) => {
+  const [a] = await startWithTwoAddresses(nodes, (place) => `172.17.0.${place}:7000`);
+  nodes.cut(["a"], ["b", "c"]);
+  await nodes.sleep(90_000);
+  deepEqual(recoverers(nodes), []);
+  nodes.heal();
+  await nodes.within(30_000, (a as Counters).when.online());
+});
