@@ -53,7 +53,7 @@ export {
   type Ticket,
 } from "./catalog/index.ts";
 export { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "./create-discovery.ts";
-export type { FoundAddress, OpenRendezvous, Rendezvous } from "./dialling/index.ts";
+export { asSiblings, type FoundAddress, type OpenRendezvous, type Rendezvous } from "./dialling/index.ts";
 export type { Discovery, PeerCount, PeerEvent } from "./discovery.ts";
 export {
   DISCOVERY_PROTOCOL,

@@ -8,7 +8,7 @@ import {
   type PeerEntry,
   storePrefixOf,
 } from "./catalog/index.ts";
-import type { BootstrapInquiry } from "./dialling/index.ts";
+import type { BootstrapInquiry, MemberQuery } from "./dialling/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
 import type { RoundTrips } from "./round-trips/index.ts";
@@ -134,10 +134,12 @@ export interface PeerDirectory {
    * node to belong.
    */
   readonly bootstrapPeers: readonly PeerId[];
-  /** The number of bootstrap addresses, including those that host names resolve to. */
-  readonly bootstrapAddressCount: number;
+  /** The number of nodes that `bootstrap` lists or resolves to, without those that mDNS or the DHT has found. */
+  readonly bootstrapNodeCount: number;
   /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry;
+  /** Exchanges the entries of a group's members with the nodes at the bootstrap addresses. See `MemberQueries`. */
+  askForMembers(group: UniqueId, onChange: () => void): MemberQuery;
   /**
    * Whether the peer has announced that it leaves the network. False for a peer that was dropped for being
    * unresponsive.
@@ -202,8 +204,8 @@ export class Directory implements PeerDirectory {
     return this.#driver().relayLoss;
   }
 
-  get bootstrapAddressCount(): number {
-    return this.#driver().bootstrap.count;
+  get bootstrapNodeCount(): number {
+    return this.#driver().bootstrap.nodeCount;
   }
 
   get bootstrapPeers(): readonly PeerId[] {
@@ -212,7 +214,12 @@ export class Directory implements PeerDirectory {
 
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry {
     const isMember = (id: PeerId): boolean => this.get(id)?.groups.includes(group) === true;
-    return this.#driver().bootstrap.ask(onChange, () => ({ hasRelays: this.hasRelays, isMember }));
+    const isOwn = (address: string): boolean => this.self.addresses.includes(address);
+    return this.#driver().bootstrap.ask(onChange, () => ({ hasRelays: this.hasRelays, isMember, isOwn }));
+  }
+
+  askForMembers(group: UniqueId, onChange: () => void): MemberQuery {
+    return this.#driver().memberQueries.ask(group, onChange);
   }
 
   hasDeparted(id: PeerId): boolean {

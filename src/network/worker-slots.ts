@@ -12,6 +12,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { asSiblings } from "../discovery/index.ts";
 import { badOption, type Scope } from "../env/index.ts";
 import { isPendingBackup, RESTORE_FOLDER } from "../operate/index.ts";
 import { formatAddress, parseAddress } from "../transport/index.ts";
@@ -195,7 +196,10 @@ export function inSlot<T extends CheckedUpdate>(slot: CheckedOptions["slot"], op
     ...options,
     advertise: options.advertise?.map((address) => addressOfSlot("advertise", address, slot.number)),
     // The addresses of a function count as one source, so vacant slots are not reported as unreachable.
-    bootstrap: options.bootstrap && [...options.bootstrap, () => [slot.localSharedAddress, ...slot.siblings]],
+    bootstrap: options.bootstrap && [
+      ...options.bootstrap,
+      asSiblings(() => [slot.localSharedAddress, ...slot.siblings]),
+    ],
   };
 }
 

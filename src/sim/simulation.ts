@@ -521,10 +521,12 @@ export class SimulatedNode {
     this.#addToTrace("starts");
     const others = this.#simulation.nodes.filter((node) => node !== this).map(({ address }) => address);
     const given = { ...this.#options, ...this.#simulation.optionsAtStart(this) };
+    // The application has not listed these addresses, so they do not rule out `expect: 1`.
+    const implied = given.bootstrap === undefined && ({ bootstrap: others, formation: "allowed" } as const);
     const node = await this.#simulation.startProcess(this.name, {
       create: this.#simulation.creatorOf(this),
       network: NETWORK_NAME,
-      options: { listen: this.address, bootstrap: others, ...given },
+      options: { listen: this.address, ...implied, ...given },
       identity: this.#identity,
       onTransport: (transport) => this.#simulation.onTransport(this, transport),
       loadSearch: this.#simulation.udp.searchesOf(env, () => this.address),

@@ -56,6 +56,7 @@ class Bench {
       isLinked: () => true,
       isKnown: () => true,
       hasEntry: () => true,
+      entryOf: () => undefined,
       peersByAddress: () => new Map(owner?.tells === true ? [[host, owner.id]] : []),
       hasNeighbours: () => true,
       peerCount: () => this.peers,

@@ -2,12 +2,21 @@ import { backoffMs, type Env, type Logger, type ProblemReporter, type Scope } fr
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
-import type { BootstrapOption } from "../options/index.ts";
+import type { PeerEntry } from "../catalog/index.ts";
+import { type BootstrapOption, isRendezvous } from "../options/index.ts";
 import { type AnswerView, absenceOf, settleMsAfter } from "./bootstrap-answers.ts";
 import { BootstrapBackoff } from "./bootstrap-backoff.ts";
 import { BootstrapChecks } from "./bootstrap-checks.ts";
 import { BootstrapInquiries, type BootstrapInquiry } from "./bootstrap-inquiries.ts";
-import { type BootstrapItem, type BootstrapSource, isOurselves, newItem, sourcesOf } from "./bootstrap-items.ts";
+import {
+  areSiblings,
+  type BootstrapItem,
+  type BootstrapSource,
+  hostsOf,
+  isOurselves,
+  newItem,
+  sourcesOf,
+} from "./bootstrap-items.ts";
 import { BootstrapProblems } from "./bootstrap-problems.ts";
 import { BootstrapResolver } from "./bootstrap-resolver.ts";
 import type { Resolve } from "./find-addresses.ts";
@@ -54,6 +63,7 @@ export interface BootstrapAddressesInit {
   /** Whether the peer is linked, or in the catalog. */
   readonly isKnown: (id: PeerId) => boolean;
   readonly hasEntry: (id: PeerId) => boolean;
+  readonly entryOf: (id: PeerId) => PeerEntry | undefined;
   /** The peers of the catalog, by the addresses in their entries. */
   readonly peersByAddress: () => ReadonlyMap<Address, PeerId>;
   readonly hasNeighbours: () => boolean;
@@ -126,12 +136,24 @@ export class BootstrapAddresses {
     return [...new Set(this.#sources().flatMap(({ peer }) => (peer === undefined ? [] : [peer])))];
   }
 
-  /** The number of addresses. A name counts with those of one IP version, because a single host may have both. */
-  get count(): number {
-    return this.#all.reduce((sum, { sources }) => {
-      const ipv6 = [...sources.values()].filter(({ address }) => address.startsWith("[")).length;
-      return sum + Math.max(1, ipv6, sources.size - ipv6);
-    }, 0);
+  /** See `PeerDirectory.bootstrapNodeCount`. */
+  get nodeCount(): number {
+    const listed = this.#all.filter(({ item }) => !isRendezvous(item) && !areSiblings(item));
+    return new Set(listed.flatMap((bootstrap) => hostsOf(bootstrap, [...bootstrap.sources.values()]))).size;
+  }
+
+  /** The known peers at the bootstrap addresses, and the addresses that refused a connection, where one may be by now. */
+  get targets(): readonly PeerAddress[] {
+    const owners = this.#init.peersByAddress();
+    const targets = new Map<string, PeerAddress>();
+    for (const { address, id, peer, isSelf, absence } of this.#sources()) {
+      const known = id ?? peer ?? (isLoopbackAddress(address) ? undefined : owners.get(address));
+      const entry = isSelf || known === undefined ? undefined : this.#init.entryOf(known);
+      if (entry !== undefined) targets.set(entry.id, { id: entry.id, addresses: entry.addresses });
+      else if (!isSelf && id === undefined && absence?.isRefusal === true)
+        targets.set(address, { id, addresses: [address] });
+    }
+    return [...targets.values()];
   }
 
   start(): void {
@@ -140,7 +162,7 @@ export class BootstrapAddresses {
   }
 
   /** See `BootstrapInquiries.ask`. */
-  ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember">): BootstrapInquiry {
+  ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember" | "isOwn">): BootstrapInquiry {
     return this.#inquiries.ask(onChange, group);
   }
 

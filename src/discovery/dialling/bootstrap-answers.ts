@@ -3,7 +3,7 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, isLoopbackAddress, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
-import type { Absence, BootstrapItem, BootstrapSource } from "./bootstrap-items.ts";
+import { type Absence, type BootstrapItem, type BootstrapSource, byIpVersion, hostsOf } from "./bootstrap-items.ts";
 import { isRefusedWith } from "./retry-after-rejection.ts";
 
 /** Nothing can listen at a loopback address that fails like this, such as `::1` on a host without IPv6. */
@@ -37,6 +37,8 @@ export interface AnswerView {
   /** Whether the peer's entry lists the group. */
   readonly isMember: (id: PeerId) => boolean;
   readonly hasEntry: (id: PeerId) => boolean;
+  /** Whether this node advertises the address. Many routers drop the packets that a host sends to its own public one. */
+  readonly isOwn: (address: Address) => boolean;
   /** The peer whose entry lists an address. */
   readonly ownerOf: (address: Address) => PeerId | undefined;
 }
@@ -51,11 +53,32 @@ export function absenceOf(cause: unknown, address: Address, atMs: number): Absen
 
 /** The addresses of an item that have not answered, or the item itself while its addresses are unknown. */
 export function silentAddressesOf(bootstrap: BootstrapItem, view: AnswerView): readonly string[] {
-  const { rendezvous, failures, lookedUpMs, text } = bootstrap;
-  if (rendezvous === undefined && (failures > 0 || lookedUpMs < view.sinceMs)) return [text];
-  const sources = [...bootstrap.sources.values()];
+  if (isUnresolved(bootstrap, view)) return [bootstrap.text];
   const isSkipped = (source: BootstrapSource): boolean => view.skipsDead && isDead(source, view);
-  return sources.filter((source) => !hasAnswered(source, view) && !isSkipped(source)).map(({ address }) => address);
+  return silentSourcesOf(bootstrap, view).flatMap((source) => (isSkipped(source) ? [] : [source.address]));
+}
+
+/** The nodes behind those addresses, including dead ones. A failed lookup stands for those that it returned last. */
+export function silentHostsOf(bootstrap: BootstrapItem, view: AnswerView): readonly string[] {
+  const silent = silentSourcesOf(bootstrap, view);
+  return silent.length > 0 || isUnresolved(bootstrap, view) ? hostsOf(bootstrap, silent) : [];
+}
+
+function isUnresolved({ rendezvous, failures, lookedUpMs }: BootstrapItem, view: AnswerView): boolean {
+  return rendezvous === undefined && (failures > 0 || lookedUpMs < view.sinceMs);
+}
+
+/**
+ * A name of dual-stack hosts has answered once nodes have answered at all its addresses of one IP version, because a
+ * firewall often closes the other version, and a node that does not listen there does not list it in its entry.
+ */
+function silentSourcesOf({ item, rendezvous, sources }: BootstrapItem, view: AnswerView): readonly BootstrapSource[] {
+  const all = [...sources.values()];
+  const isNode = (source: BootstrapSource): boolean => source.absence === undefined && hasAnswered(source, view);
+  const isComplete = (version: readonly BootstrapSource[]): boolean =>
+    version.length * 2 >= all.length && version.every(isNode);
+  if (typeof item !== "function" && rendezvous === undefined && byIpVersion(all).some(isComplete)) return [];
+  return all.filter((source) => !hasAnswered(source, view));
 }
 
 /**
@@ -72,8 +95,9 @@ function hasAnswered({ address, id, peer, isSelf, absence, settlesMs }: Bootstra
   const isKnown = (one: PeerId | undefined): boolean => one !== undefined && view.hasEntry(one);
   // A beacon answers with the members that it knows, and one that has just restarted knows none.
   if (peer !== undefined && view.nowMs < settlesMs && !view.isMember(peer)) return false;
+  if (isSelf || (id === undefined && view.isOwn(address))) return true;
   // A loopback address in the entry of another peer means that peer's host.
-  if (isSelf || isKnown(id ?? peer) || (id === undefined && !isLoopback && isKnown(view.ownerOf(address)))) return true;
+  if (isKnown(id ?? peer) || (id === undefined && !isLoopback && isKnown(view.ownerOf(address)))) return true;
   if (absence === undefined || absence.atMs < view.sinceMs) return false;
   // Behind NAT, a private address may lead to a different host than the one that is meant. `Routes` checks that for
   // dials with an id.

@@ -1,7 +1,7 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Address } from "../../transport/index.ts";
 import type { BootstrapAddressesInit } from "./bootstrap-addresses.ts";
-import { type AnswerView, RECHECK_MS, silentAddressesOf } from "./bootstrap-answers.ts";
+import { type AnswerView, RECHECK_MS, silentAddressesOf, silentHostsOf } from "./bootstrap-answers.ts";
 import { type BootstrapBackoff, URGENT_RETRY_MS } from "./bootstrap-backoff.ts";
 import { type BootstrapItem, type BootstrapSource, sourcesOf } from "./bootstrap-items.ts";
 
@@ -14,6 +14,8 @@ export interface BootstrapInquiry {
    * this one dialled them.
    */
   silent(): readonly string[];
+  /** One key for each node behind `unanswered`, which is its peer id if that is known. */
+  hosts(): readonly string[];
   end(): void;
 }
 
@@ -54,7 +56,7 @@ export class BootstrapInquiries {
    *
    * @param onChange - called after a lookup or a dial that may have changed which addresses are silent
    */
-  ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember">): BootstrapInquiry {
+  ask(onChange: () => void, group: () => Pick<AnswerView, "hasRelays" | "isMember" | "isOwn">): BootstrapInquiry {
     const { nowMs, hasEntry, peersByAddress, scope } = this.#init;
     const inquiry = { onChange, startMs: nowMs() };
     const sinceMs = inquiry.startMs - URGENT_RETRY_MS.maxMs;
@@ -71,20 +73,25 @@ export class BootstrapInquiries {
     this.#inquiries.add(inquiry);
     for (const bootstrap of scope.isClosed ? [] : this.#init.items())
       if (bootstrap.lookedUpMs < sinceMs && bootstrap.rendezvous === undefined) this.#init.resolveItem(bootstrap);
-    const list = (skipsDead: boolean): readonly string[] => {
+    const list = (skipsDead: boolean, silentOf = silentAddressesOf): readonly string[] => {
       let owners: ReadonlyMap<Address, PeerId> | undefined;
       const ownerOf = (address: Address): PeerId | undefined => {
         owners ??= peersByAddress();
         return owners.get(address);
       };
       const view = { ...group(), sinceMs, nowMs: nowMs(), skipsDead, hasEntry, ownerOf };
-      return this.#init.items().flatMap((bootstrap) => silentAddressesOf(bootstrap, view));
+      return this.#init.items().flatMap((bootstrap) => silentOf(bootstrap, view));
     };
     const end = (): void => {
       recheck?.cancel();
       this.#inquiries.delete(inquiry);
     };
-    return { unanswered: () => list(false), silent: () => list(isRechecked), end };
+    return {
+      unanswered: () => list(false),
+      silent: () => list(isRechecked),
+      hosts: () => list(false, silentHostsOf),
+      end,
+    };
   }
 
   /**

@@ -129,3 +129,32 @@ function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boo
 export function sourcesOf(items: readonly BootstrapItem[]): readonly BootstrapSource[] {
   return items.flatMap((bootstrap) => [...bootstrap.sources.values()]);
 }
+
+/**
+ * One key for each node among these sources of an item, which is its peer id if that is known. A host may have an
+ * address of each IP version, so only the more frequent version counts. An item without addresses counts as one node.
+ */
+export function hostsOf({ text }: BootstrapItem, sources: readonly BootstrapSource[]): readonly string[] {
+  const [ipv4, ipv6] = byIpVersion(sources);
+  const counted = ipv6.length > ipv4.length ? ipv6 : ipv4;
+  if (counted.length === 0) return [text];
+  return counted.map(({ isSelf, id, peer, address }) => (isSelf ? "self" : (id ?? peer ?? address)));
+}
+
+export function byIpVersion(
+  sources: readonly BootstrapSource[],
+): readonly [ipv4: readonly BootstrapSource[], ipv6: readonly BootstrapSource[]] {
+  const isIpv6 = ({ address }: BootstrapSource): boolean => address.startsWith("[");
+  return [sources.filter((source) => !isIpv6(source)), sources.filter(isIpv6)];
+}
+
+const SIBLINGS = Symbol("siblings");
+
+/** Marks a bootstrap function that lists the slots of this host's workers, which the application has not named. */
+export function asSiblings<F extends () => readonly string[]>(addresses: F): F {
+  return Object.assign(addresses, { [SIBLINGS]: true });
+}
+
+export function areSiblings(item: BootstrapOption): boolean {
+  return SIBLINGS in item;
+}

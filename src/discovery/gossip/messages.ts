@@ -65,6 +65,10 @@ export const GOSSIP_FRAMES = {
   dialBackResult: extensible(22, dialBackResult),
   /** See `encodeTickets`. The layout is that of the tickets in an entry. */
   tickets: { kind: 23 },
+  /** Asks for the entries of a group's members. It follows the sender's own entry. See `MemberQueries`. */
+  membersAsk: extensible(24, { request: field.varint(), group: field.id() }),
+  /** Follows the entries that `membersAsk` asked for. */
+  membersReply: extensible(25, { request: field.varint() }),
 };
 
 export const FRAME = kindsOf(GOSSIP_FRAMES);
@@ -79,10 +83,12 @@ export const FEATURE = {
   dialBack: 2,
   /** The peer knows the close codes `notAdmitted` and `undecided`, and waits for an acceptor that checks it. */
   admission: 4,
+  /** The peer answers `membersAsk`. Since 0.13.0. */
+  members: 8,
 } as const;
 
 /** The features of this version of mosaik. */
-export const FEATURES = FEATURE.leave | FEATURE.dialBack | FEATURE.admission;
+export const FEATURES = FEATURE.leave | FEATURE.dialBack | FEATURE.admission | FEATURE.members;
 
 /**
  * A record of one peer as it is sent to others. `ageMs` is the time since the peer's last sign of life, or since its

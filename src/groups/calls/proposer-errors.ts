@@ -1,4 +1,4 @@
-import { type GroupState, isBranded, type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
+import { type GroupState, isBranded, MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { notAllowed } from "../peers/role-permissions.ts";
 
@@ -27,6 +27,8 @@ export function noLeaderBeforeDeadline(
 }
 
 export function closedBeforeSending(cause: unknown): MosaikError {
+  // An option that stopped the member is the caller's mistake, and its error has the fix.
+  if (MosaikError.is(cause, "bad-option")) return cause;
   return mosaikError("closed", "the group was closed before the command was sent", { outcome: "not-applied", cause });
 }
 

@@ -63,7 +63,7 @@ export type DiagnosedFile = Pick<
 interface DiagnosedFormation
   extends Pick<GroupFormation, "isRestoring" | "isUndecided" | "isUnformed" | "isDormant" | "isLeaderlessForLong"> {
   readonly restore: Pick<GroupFormation["restore"], "reason" | "isWaiting">;
-  readonly wait: Pick<GroupFormation["wait"], "silent">;
+  readonly wait: Pick<GroupFormation["wait"], "silent" | "isEndless">;
   readonly lostStore: Pick<GroupFormation["lostStore"], "isLost" | "path" | "peers">;
   readonly merging: Pick<GroupFormation["merging"], "isDue">;
 }

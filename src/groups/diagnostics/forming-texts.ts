@@ -13,12 +13,25 @@ export function noAnswerFrom(silent: readonly string[]): string {
 }
 
 /** @param asking - the members that are waiting, if this one is not */
-export function awaitsAnswersText(group: string, silent: readonly string[], asking: readonly string[]): string {
+export function awaitsAnswersText(
+  group: string,
+  { silent, isEndless }: { readonly silent: readonly string[]; readonly isEndless: boolean },
+  asking: readonly string[],
+): string {
   const start = `group \`${group}\` may already exist on another node, so`;
   if (silent.length === 0)
     return `${start} ${listOf(asking)} must first get answers, or has lost its store: see that node's problems`;
+  const fix = "if nothing runs there, remove it from `bootstrap` (MOSAIK_BOOTSTRAP) and restart this node";
+  if (isEndless)
+    return `${start} this node does not form it without an answer from ${listOf(silent)}; make that reachable, or ${fix}`;
   const wait = `this node waits up to ${LIMITS.formingSilenceMs / 1_000} s for an answer from ${listOf(silent)}`;
   return `${start} ${wait}; check that those nodes are reachable, or remove dead addresses from \`bootstrap\``;
+}
+
+/** Follows the name of the option `expect`. */
+export function formsAloneText(group: string, nodes: number): string {
+  const cause = `is 1 for the new group \`${group}\`, but \`bootstrap\` leads to ${nodes} nodes, and each could form its own group`;
+  return `${cause}: set \`expect\` (MOSAIK_EXPECT) to ${Math.min(nodes, 3)}, or set \`formation\` (MOSAIK_FORMATION) to \`allowed\` on one node and \`never\` on the others`;
 }
 
 export function peerLostStoreText(group: string, peers: readonly string[]): string {

@@ -234,7 +234,6 @@ export class Health {
       problems.begin("no-quorum", "", text, { quietMs: this.#voters.logDelayMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
     if (state !== undefined) this.#roleProblems.refresh();
-    this.#options.loneFormation?.refresh(this.#options.group);
     this.#pair.refresh(isOffline || state === undefined ? undefined : this.#options.member.raftNode);
     // A member that is not online may be replaying an earlier switch from its log.
     if (state === "online") this.#logVersionSwitch();

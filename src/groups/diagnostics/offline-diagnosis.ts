@@ -73,7 +73,7 @@ export class OfflineDiagnosis {
     if (catchUp !== undefined) return catchingUp(group, this.#options.describe(catchUp.leader), catchUp);
     const withoutCandidate = this.#noCandidateAdvice;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
-    const forming = this.#options.member.raftNode === undefined ? this.#formingWaitReason : undefined;
+    const forming = this.#options.member.raftNode === undefined ? this.#formingWaitReason : this.#openingWaitReason;
     if (forming !== undefined) return forming;
     const restoring = this.#options.member.raftNode === undefined ? this.#restoreWaitReason : this.#voterWaitReason;
     if (restoring !== undefined) return restoring;
@@ -161,7 +161,14 @@ export class OfflineDiagnosis {
       .map(({ peer }) => this.#options.describe(peer));
     const hasEnough = silent.length === 0 && others.length + 1 - asking.length >= expect;
     if (others.length + 1 < expect || hasEnough) return undefined;
-    return { code: "waiting", text: awaitsAnswersText(group, silent, asking) };
+    return { code: "waiting", text: awaitsAnswersText(group, formation.wait, asking) };
+  }
+
+  /** Set while an initial voter lacks the answers that it needs to open the group. */
+  get #openingWaitReason(): OfflineReason | undefined {
+    const { wait } = this.#options.member.formation;
+    if (wait.silent.length === 0) return undefined;
+    return { code: "waiting", text: awaitsAnswersText(this.#options.group, wait, []) };
   }
 
   /** Undefined while the group is being restored, or if this member is about to join it. */

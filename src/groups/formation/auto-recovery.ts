@@ -99,9 +99,9 @@ export class AutoRecovery {
   }
 
   #startInquiry(raftNode: RaftNode): Inquiry {
-    const { context, directory } = this.#options;
+    const { context, directory, lost } = this.#options;
     this.#receivedBytes = new Map(this.#membersOf(raftNode).map((one) => [one, one.link.receivedBytes]));
-    return new Inquiry(context, directory, () => context.onChange());
+    return new Inquiry({ context, directory, lost, onChange: () => context.onChange() });
   }
 
   /**

@@ -78,7 +78,7 @@ export type FormationStep =
  *    there is only a leader, it waits for that leader to name this member or open its incarnation.
  * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each
  *    other member waits one delay per lower ID that it sees or may see soon, so that rivals are rare. They are
- *    harmless, because only one incarnation can open.
+ *    harmless, because only one incarnation can open (`mayOpen`).
  * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group
  *    could acknowledge writes too, so it waits much longer for each member that has a lower ID or is already bound to
  *    an incarnation.
@@ -151,6 +151,16 @@ export function mayAcceptGenesis(view: FormationView): boolean {
   if (view.knowsOfLostStore === true && !isRestoring) return false;
   const { type } = decideFormation(view);
   return isHoldingBack !== true && neverForms !== true && type !== "follow" && type !== "undecided";
+}
+
+/**
+ * Decides whether a leader may open its incarnation. A voter of another one may have opened that, or be about to, so it
+ * must leave first (`shouldSetAside`).
+ *
+ * @param others - statuses from after this member had bound its store. See `OpeningCheck`
+ */
+export function mayOpen(incarnation: IncarnationId, others: readonly PeerStatus[]): boolean {
+  return !others.some(({ status }) => status.role === "voter" && status.incarnation !== incarnation);
 }
 
 /**

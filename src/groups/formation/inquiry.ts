@@ -1,8 +1,16 @@
-import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
+import { describePeer, type PeerDirectory, type PeerEntry } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberContext } from "../context/member-context.ts";
+import { type InquiryOptions, SilentMembers } from "./silent-members.ts";
 
-type InquiryContext = Pick<MemberContext, "connections" | "groupId" | "from">;
+/** The nodes that a new group waits for. */
+export interface Silence {
+  /** Their addresses and names, formatted for problem messages. */
+  readonly all: readonly string[];
+  /** The same without dead hosts, for which this node has already waited. */
+  readonly recent: readonly string[];
+  /** One key for each node, which is its peer id if that is known. */
+  readonly hosts: ReadonlySet<string>;
+}
 
 /**
  * Asks each bootstrap address, and each peer that advertises the group, whether the group already exists. A member
@@ -15,70 +23,66 @@ type InquiryContext = Pick<MemberContext, "connections" | "groupId" | "from">;
  * `unanswered` even after discovery has dropped it.
  */
 export class Inquiry {
-  readonly #context: InquiryContext;
-  readonly #directory: PeerDirectory;
+  readonly #options: InquiryOptions;
   readonly #addresses: ReturnType<PeerDirectory["askBootstrap"]>;
   readonly #endHurry: () => void;
-  /** The names of members that have not answered. Discovery drops an unresponsive peer, which is no answer either. */
-  readonly #members = new Map<PeerId, string>();
-  /** Likewise for the nodes that have a store of the group, but have not joined it. */
-  readonly #unjoined = new Map<PeerId, string>();
+  readonly #members: SilentMembers;
+  /** The nodes that have a store of the group, but have not joined it. They stay when discovery drops them. */
+  readonly #unjoined = new Map<PeerId, PeerEntry>();
 
-  /**
-   * @param onChange - called when an address has answered. The member already learns of changes to entries and
-   * connections
-   */
-  constructor(context: InquiryContext, directory: PeerDirectory, onChange: () => void) {
-    this.#context = context;
-    this.#directory = directory;
+  constructor(options: InquiryOptions) {
+    const { context, directory, onChange } = options;
+    this.#options = options;
+    this.#members = new SilentMembers(options);
     this.#addresses = directory.askBootstrap(context.groupId, onChange);
     this.#endHurry = context.connections.hurry();
   }
 
   /** The addresses and members that have not answered, formatted for problem messages. */
   get unanswered(): readonly string[] {
-    return [...this.#addresses.unanswered(), ...this.#silentMembers];
+    return [...this.#addresses.unanswered(), ...this.#members.entries.map(nameOf)];
   }
 
   /**
-   * What a new group waits for. Unlike `unanswered`, it omits the addresses of dead hosts, for which this node has
-   * already waited. It adds the nodes that have the group on disk, because they can answer only once they have joined
-   * it.
+   * What a new group waits for. It adds the nodes that have the group on disk, because they can answer only once they
+   * have joined it.
    */
-  get silent(): readonly string[] {
-    return [...this.#addresses.silent(), ...this.#silentMembers, ...this.#unjoinedNodes];
+  ask(): Silence {
+    const members = this.#members.entries;
+    const unjoined = this.#unjoinedNodes;
+    this.#members.probe();
+    const peers = [
+      ...members.map(nameOf),
+      ...unjoined.map((entry) => `${nameOf(entry)} (which has the group on disk, but has not joined it)`),
+    ];
+    return {
+      all: [...this.#addresses.unanswered(), ...peers],
+      recent: [...this.#addresses.silent(), ...peers],
+      hosts: new Set([...this.#addresses.hosts(), ...[...members, ...unjoined].map(({ id }) => id)]),
+    };
   }
 
   /**
    * Empty for a group that starts from the application's export, because that is how an application moves a closed
    * group to another node.
    */
-  get #unjoinedNodes(): Iterable<string> {
-    const { connections, from, groupId } = this.#context;
+  get #unjoinedNodes(): readonly PeerEntry[] {
+    const { context, directory } = this.#options;
+    const { connections, from, groupId } = context;
     if (from !== undefined) return [];
-    const directory = this.#directory;
     for (const peer of this.#unjoined.keys())
       if (directory.get(peer) !== undefined || directory.hasDeparted(peer)) this.#unjoined.delete(peer);
-    for (const entry of directory.withUnjoinedStore(groupId)) {
-      const name = `${describePeer(entry.id, entry)} (which has the group on disk, but has not joined it)`;
-      if (connections.get(entry.id) === undefined) this.#unjoined.set(entry.id, name);
-    }
-    return this.#unjoined.values();
-  }
-
-  get #silentMembers(): Iterable<string> {
-    const { connections, groupId } = this.#context;
-    const directory = this.#directory;
-    for (const peer of this.#members.keys())
-      if (directory.get(peer) !== undefined || directory.hasDeparted(peer) || connections.get(peer) !== undefined)
-        this.#members.delete(peer);
-    for (const entry of directory.inGroup(groupId))
-      if (connections.isSilent(entry.id)) this.#members.set(entry.id, describePeer(entry.id, entry));
-    return this.#members.values();
+    for (const entry of directory.withUnjoinedStore(groupId))
+      if (connections.get(entry.id) === undefined) this.#unjoined.set(entry.id, entry);
+    return [...this.#unjoined.values()];
   }
 
   end(): void {
     this.#addresses.end();
     this.#endHurry();
   }
+}
+
+function nameOf(entry: PeerEntry): string {
+  return describePeer(entry.id, entry);
 }

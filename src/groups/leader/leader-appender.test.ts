@@ -92,7 +92,7 @@ class Bench {
 
   /** All that is appended is committed, and all voters hold it. */
   update(leader: LeaderAppender): void {
-    leader.updateServing({ commit: this.log.length, holders: () => 1, voters: 1, isLone: true });
+    leader.updateServing({ commit: this.log.length, holders: () => 1, voters: 1, isLone: true, mayOpen: true });
   }
 
   serve(leader: LeaderAppender): void {
@@ -129,7 +129,7 @@ describe("a leader opens its incarnation", () => {
     const bench = new Bench();
     const leader = bench.elect();
     const kinds = (): number[] => bench.take(leader).map(({ kind }) => kind);
-    const view = { commit: 1, voters: 3, isLone: false };
+    const view = { commit: 1, voters: 3, isLone: false, mayOpen: true };
     leader.updateServing({ ...view, holders: () => 2 });
     equal(leader.wantsToAppend, false);
     leader.updateServing({ ...view, holders: () => 3 });
@@ -154,7 +154,7 @@ describe("a leader opens its incarnation", () => {
   it("on first use if it is the only member", () => {
     const bench = new Bench();
     const leader = bench.elect();
-    leader.updateServing({ commit: 1, voters: 1, isLone: true, holders: () => 1 });
+    leader.updateServing({ commit: 1, voters: 1, isLone: true, mayOpen: true, holders: () => 1 });
     equal(leader.wantsToAppend, false);
     leader.wantOpen();
     equal(leader.wantsToAppend, true);
@@ -167,9 +167,9 @@ describe("a leader opens its incarnation", () => {
     for (const isApplied of [false, true]) {
       if (isApplied) bench.apply();
       const next = bench.elect();
-      next.updateServing({ commit: bench.log.length - 1, voters: 3, isLone: false, holders: () => 3 });
+      next.updateServing({ commit: bench.log.length - 1, voters: 3, isLone: false, mayOpen: true, holders: () => 3 });
       equal(next.isServing, false, "not committed");
-      next.updateServing({ commit: bench.log.length, voters: 3, isLone: false, holders: () => 2 });
+      next.updateServing({ commit: bench.log.length, voters: 3, isLone: false, mayOpen: true, holders: () => 2 });
       equal(next.isServing, true);
       deepEqual(bench.take(next), []);
     }
@@ -181,9 +181,9 @@ describe("a leader opens its incarnation", () => {
     first.wantOpen();
     bench.take(first);
     const next = bench.elect();
-    next.updateServing({ commit: 2, voters: 3, isLone: false, holders: () => 2 });
+    next.updateServing({ commit: 2, voters: 3, isLone: false, mayOpen: true, holders: () => 2 });
     deepEqual([next.isServing, next.wantsToAppend], [false, false]);
-    next.updateServing({ commit: 2, voters: 3, isLone: false, holders: () => 3 });
+    next.updateServing({ commit: 2, voters: 3, isLone: false, mayOpen: true, holders: () => 3 });
     deepEqual([next.isServing, next.wantsToAppend], [false, true]);
   });
 

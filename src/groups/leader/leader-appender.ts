@@ -225,10 +225,12 @@ export class LeaderAppender {
     readonly holders: (index: Index) => number;
     readonly voters: number;
     readonly isLone: boolean;
+    /** No other incarnation can open. See `OpeningCheck`. */
+    readonly mayOpen: boolean;
   }): void {
     if (this.#isServing) return;
     if (this.#openAt === undefined) {
-      if (!view.isLone && view.holders(1) === view.voters) this.#wantsOpen = true;
+      if (view.mayOpen && !view.isLone && view.holders(1) === view.voters) this.#wantsOpen = true;
       return;
     }
     if (view.commit < this.#openAt) return;

@@ -67,6 +67,27 @@ describe("among fewer than 2n members at most one incarnation serves, and no com
   }
 });
 
+describe("members that reach each other form one group, however many they are", () => {
+  const many: Partial<Setting> = { nodes: 5, expect: 2, storesMax: 1, isReachable: true };
+
+  it("2 of 5", (t) => {
+    const result = run(many);
+    equal(result.violation, undefined);
+    ok(result.good > 0);
+    t.diagnostic(sizeOf(result));
+  });
+
+  it("not if a leader relied on what it knew before it bound its store", (t) => {
+    const found = run({ ...many, rules: without("asksAfterBinding") }).violation;
+    equal(found?.kind, "begun anew beside a voter");
+    t.diagnostic(found?.trace.join("; ") ?? "");
+  });
+
+  it("a group can always come to serve, although rivals hold each other back", () => {
+    equal(run({ expect: 2, isReachable: true }).stuck, undefined);
+  });
+});
+
 describe("as many new members as `expect` join a group that serves", () => {
   const scaleUp = (late: readonly Kind[], isSilenceShort: boolean): Exploration<Violation> =>
     run({ nodes: 4, expect: 2, lateFrom: 2, kinds: ["current", "current", ...late], isSilenceShort });
@@ -105,7 +126,7 @@ describe("each rule is needed", () => {
     });
   }
 
-  it("among 2n members and lost stores two incarnations can serve: there the bound ends", () => {
+  it("among 2n members and lost stores that cannot reach each other, two incarnations can serve", () => {
     equal(run({ expect: 2, lossesMax: 1 }).violation?.kind, "begun anew beside a voter");
   });
 });

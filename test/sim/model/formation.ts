@@ -1,13 +1,14 @@
 /**
  * The formation of a group, as a set of states and the steps between them. The set is small enough to be explored whole.
  *
- * The decisions of a member come from the product's own functions (`decideFormation`, `mayAcceptGenesis`, `shouldSetAside`). This file adds the
- * world around them, which is harsher than a real one:
+ * The decisions of a member come from the product's own functions (`decideFormation`, `mayAcceptGenesis`, `mayOpen`, `shouldSetAside`). This file
+ * adds the world around them, which is harsher than a real one:
  *
  * - There is no network. A genesis, a vote or an append may arrive at any time or never.
  * - A member sees anything that another member ever said, or nothing (see `views.ts`). So each status may be late by any time, and each partition
  *   occurs.
  * - A member that started before the group existed may have had all its answers back then, so only the answers of late members are fresh.
+ * - With `isReachable`, a leader has asked all others since it bound its store. Each answer may be from that very moment.
  *
  * Raft is reduced to what formation needs: terms, votes one by one, the log rule, acknowledgements that outlive the store that gave them, commits of
  * the current term only, and logs that are truncated.
@@ -35,11 +36,12 @@ import {
   type Setting,
   type State,
   type Step,
+  voterLife,
   withLife,
   withLives,
   withNode,
 } from "./state.ts";
-import { formationChoices, mayGiveUp } from "./views.ts";
+import { formationChoices, mayGiveUp, mayOpenNow } from "./views.ts";
 
 /** The steps from a state. `isCut`: the bounds of the setting left out a step that might lead further. */
 export class Steps extends Array<Step> {
@@ -89,7 +91,7 @@ function found(state: State, setting: Setting, self: number, steps: Steps): void
       });
     } else if (state.incarnations.length < setting.incarnationsMax) {
       const incarnation = state.incarnations.length;
-      const bound = withLives(state, self, [newLife(incarnation)]);
+      const bound = withLives(state, self, [voterLife(state, setting, incarnation)]);
       const made: Incarnation = { voters: choice.voters, acknowledged: "", isDissolved: false };
       const text = choice.voters.map(({ node, store }) => `${nameOf(node)}${store}`).join(" ");
       steps.push({
@@ -110,7 +112,7 @@ function adopt(state: State, setting: Setting, self: number, steps: Steps): void
     if (lives.some((life) => life.incarnation === incarnation)) return;
     steps.push({
       action: `${nameOf(self)} adopts the genesis of ${incarnationName(incarnation)}`,
-      state: withLives(state, self, [...lives, newLife(incarnation)]),
+      state: withLives(state, self, [...lives, voterLife(state, setting, incarnation)]),
       ...(lives.length > 0 ? { violation: "bound twice" as const } : {}),
     });
   });
@@ -187,7 +189,7 @@ function lead({ state, setting, self, place, life, steps }: Place): void {
     const next = { ...life, log, match, wasOpen: life.wasOpen || kind === "O" };
     steps.push({ action: `${name} appends ${kind}`, state: withLife(state, self, place, next) });
   };
-  if (!isOpen(life.log) && holders(0) >= needed) append("O");
+  if (!isOpen(life.log) && holders(0) >= needed && mayOpenNow(state, life)) append("O");
 
   const commit = commitOf(life, voters.length);
   const openAt = endOf(life.log, "O");

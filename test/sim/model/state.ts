@@ -19,6 +19,8 @@ export interface Rules {
   readonly lostMayFollow: boolean;
   /** A voter keeps an open store that holds a command, even if all others are lost. */
   readonly copyStays: boolean;
+  /** A leader opens with statuses that it asked for after it had bound its store. */
+  readonly asksAfterBinding: boolean;
 }
 
 export const ALL_RULES: Rules = {
@@ -29,6 +31,7 @@ export const ALL_RULES: Rules = {
   openMayFollow: true,
   lostMayFollow: true,
   copyStays: true,
+  asksAfterBinding: true,
 };
 
 export interface Setting {
@@ -50,6 +53,8 @@ export interface Setting {
   readonly lateFrom?: number;
   /** Every silence ends before a member stops waiting for answers. Otherwise it may stop at any time. */
   readonly isSilenceShort?: boolean;
+  /** Each member finds all others before it opens, and gets their answers, however late. */
+  readonly isReachable?: boolean;
 }
 
 /** `never`: has `formation: "never"`. */
@@ -78,6 +83,8 @@ export interface Life {
   /** Of a leader: the length of the log that each voter acknowledged, by place in the genesis. -1: nothing yet. */
   readonly match: readonly number[];
   readonly wasOpen: boolean;
+  /** The stores that voted in other incarnations when this one was bound. Later answers cannot show them as free. */
+  readonly earlier?: readonly Voter[];
 }
 
 export interface Node {
@@ -146,6 +153,7 @@ export function keyOf(state: State): string {
     key += `|${store}`;
     for (const life of lives) {
       key += `,${life.incarnation}${life.isNonVoter ? "r" : life.role[0]}${life.log}.${life.term}.${life.votedFor}.${life.votes}.${life.match.join(":")}${life.wasOpen ? "o" : ""}`;
+      for (const { node } of stillBound(state, life)) key += `<${node}`;
     }
     for (const { incarnation, isNonVoter, wasOpen, isLost } of past) {
       key += `;${incarnation}${isNonVoter ? "r" : ""}${wasOpen ? "o" : ""}${isLost ? "l" : ""}`;
@@ -164,6 +172,19 @@ export const incarnationName = (incarnation: number): string => "XYZ"[incarnatio
 export function newLife(incarnation: number): Life {
   const log = { log: "", term: 1, votedFor: -1 };
   return { incarnation, isNonVoter: false, ...log, role: "follower", votes: 0, match: [], wasOpen: false };
+}
+
+/** The part of a store that becomes an initial voter now. */
+export function voterLife({ nodes }: State, { isReachable, rules }: Setting, incarnation: number): Life {
+  if (isReachable !== true || !rules.asksAfterBinding) return newLife(incarnation);
+  const votesElsewhere = (life: Life): boolean => !life.isNonVoter && life.incarnation !== incarnation;
+  const earlier = nodes.flatMap(({ store, lives }, node) => (lives.some(votesElsewhere) ? [{ node, store }] : []));
+  return { ...newLife(incarnation), earlier };
+}
+
+/** Those of `earlier` that their nodes have not given up. */
+export function stillBound({ nodes }: State, { earlier = [] }: Life): readonly Voter[] {
+  return earlier.filter(({ node, store }) => nodes[node]?.store === store);
 }
 
 export function follower(life: Life): Life {

@@ -1,6 +1,7 @@
 import {
   decideFormation,
   mayAcceptGenesis,
+  mayOpen,
   type PeerStatus,
   shouldSetAside,
 } from "../../../src/groups/formation/formation-rules.ts";
@@ -18,6 +19,7 @@ import {
   type Node,
   type Setting,
   type State,
+  stillBound,
   type Voter,
 } from "./state.ts";
 
@@ -133,6 +135,14 @@ export function mayGiveUp(state: State, self: number, place: number, setting: Se
   const result = views(state, self, setting).some((others) => shouldSetAside({ ...view, others }));
   givesUp.set(key, result);
   return result;
+}
+
+/** This leader opens in the most misleading view that it may have, in which each store is free that was free since it bound its own. */
+export function mayOpenNow(state: State, life: Life): boolean {
+  const others = stillBound(state, life).map(({ node, store }) =>
+    seen(node, { store, life: historyOf(state.nodes[node]?.lives[0] as Life) }),
+  );
+  return mayOpen(INCARNATIONS[life.incarnation] as NonNullable<MemberStatus["incarnation"]>, others);
 }
 
 /** All views of the other nodes. A view has nothing of a node, or anything that the node ever said. */

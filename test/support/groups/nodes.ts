@@ -129,7 +129,7 @@ export class Nodes {
     const node = await this.#simulation.startProcess(name, {
       create,
       network,
-      options: { listen: address, bootstrap, ...rest },
+      options: { listen: address, ...(rest.bootstrap === undefined && { bootstrap, formation: "allowed" }), ...rest },
       identity,
       storage,
       hasLastingIdentity: identitySeed !== undefined,

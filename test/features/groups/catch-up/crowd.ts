@@ -195,9 +195,10 @@ export class Crowd {
       withdrawGroup: (group) => change((groups) => groups.filter((other) => other !== group)),
       isBootstrapped: true,
       bootstrapPeers: [],
-      bootstrapAddressCount: 0,
+      bootstrapNodeCount: 0,
       isStandalone: false,
-      askBootstrap: () => ({ unanswered: () => [], silent: () => [], end: () => {} }),
+      askBootstrap: () => ({ unanswered: () => [], silent: () => [], hosts: () => [], end: () => {} }),
+      askForMembers: () => ({ unanswered: () => [], end: () => {} }),
       hasDeparted: () => false,
     };
     // Groups use no other part of a directory.

@@ -1,4 +1,4 @@
-// A member forms a group only once every bootstrap address and every member has answered, or has been silent for half a minute.
+// A member in memory forms a group only once every bootstrap address and every member has answered, or has been silent for half a minute.
 import { equal, match, ok, rejects, throws } from "node:assert/strict";
 import { keyvStore } from "../../../../src/adapters/index.ts";
 import { defineLocks, defineMap, type Network } from "../../../../src/index.ts";
@@ -103,7 +103,7 @@ scenario("addresses that keep appearing delay forming by at most 60 s", async (n
   const bootstrap = (): string[] => [addressOf(2), `10.0.0.1:${port}`];
   const network = await nodes.start("a", { bootstrap: [addressOf(3), bootstrap] });
   await nodes.start("beacon", { bootstrap: [] });
-  const group = join(network, { expect: 1 });
+  const group = join(network, { expect: 1, formation: "allowed" });
   while (group.state !== "online") {
     nodes.wire.crash(`10.0.0.1:${++port}`, { silent: true });
     await nodes.sleep(1_000);

@@ -9,15 +9,16 @@ const NEW = ["dan", "eve", "fay"];
 const ALL = [...OLD, ...NEW];
 const addressOf = (name: string): string => `10.0.0.${ALL.indexOf(name) + 1}:7000`;
 
-/** The old members have a command. The new ones have them as bootstrap addresses, cannot reach them, and form an empty group. */
+/** The old members have a command. The new ones form an empty group, and then get the old ones' addresses, which they cannot reach. */
 async function formTwice(nodes: Nodes): Promise<TwoGroups> {
   const fleet = new TwoGroups(nodes);
   await fleet.start(OLD);
   await fleet.untilReady(OLD);
   await fleet.group("ada").execute({ add: 5 });
   await nodes.sleep(10_000);
-  await fleet.start(NEW, { apartFrom: OLD });
-  await fleet.untilReady(NEW, 90_000);
+  await fleet.start(NEW, { apartFrom: OLD, node: { bootstrap: NEW.map(addressOf) } });
+  await fleet.untilReady(NEW);
+  for (const name of NEW) await nodes.network(name).update({ bootstrap: ALL.map(addressOf) });
   return fleet;
 }
 
@@ -230,9 +231,10 @@ scenario("both sides stay ready if each has the older incarnation of a different
   await fleet.group("dan").execute({ add: 100 });
   const bootstrap = ALL.map(addressOf);
   for (const side of [NEW, OLD]) {
-    for (const name of side) await nodes.network(name).update({ bootstrap });
+    for (const name of side) await nodes.network(name).update({ bootstrap: side.map(addressOf) });
     const tenants = side.map((name) => nodes.network(name).groups.join("tenant", { expect: 3, machine: Counter }));
     await tenants[0]?.execute({ add: 1 });
+    for (const name of side) await nodes.network(name).update({ bootstrap });
   }
   await meetAsRivals(nodes, fleet);
   await nodes.sleep(10_000);
