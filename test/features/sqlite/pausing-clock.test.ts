@@ -6,8 +6,9 @@ scenario("a jump of the wall clock does not move the time that a writer's lease 
   const network = await nodes.start("ada");
   const db = openNamed(network, "shop", { expect: 1 });
   const timeOfWrite = async (sql: string): Promise<number> => {
-    const { position } = await db.execute(sql);
-    return nodes.invariants.timeAt(network.inspect().groups[0]?.incarnation as never, position) ?? Number.NaN;
+    const { position } = await db.query(sql);
+    const { incarnation } = network.inspect().groups[0] as { incarnation: never };
+    return nodes.invariants.timeAt(incarnation, position) ?? Number.NaN;
   };
   const beforeMs = await timeOfWrite("CREATE TABLE items (name TEXT)");
   nodes.world.node("ada").jumpWallClock(3_600_000);

@@ -36,7 +36,7 @@ class Till {
 }
 
 const Tills = mosaik.defineClassMachine("till", () => new Till(), {
-  addedCommands: ["refund"],
+  commands: ["sell", "refund", "remind", "fire"],
   onTimer: (id) => ({ type: "fire", id }) as const,
 });
 

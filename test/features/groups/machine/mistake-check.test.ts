@@ -5,7 +5,7 @@ import { defineQueue, emit } from "../../../../src/collections/index.ts";
 import { Rejection } from "../../../../src/env/index.ts";
 import { defineMachine } from "../../../../src/groups/machine/define.ts";
 import { setTimer } from "../../../../src/groups/machine/set-timer.ts";
-import type { ApplyContext } from "../../../../src/groups/machine/types.ts";
+import type { ApplyContext, NotAsync } from "../../../../src/groups/machine/types.ts";
 import { localMachine } from "../../../../src/testing/index.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
 
@@ -26,7 +26,7 @@ function stateOf() {
   };
 }
 type Shop = ReturnType<typeof stateOf>;
-type Act = (shop: Shop, context: ApplyContext) => unknown;
+type Act = (shop: Shop, context: ApplyContext) => NotAsync;
 
 const definitionOf = (act: Act, filler = 0) =>
   defineMachine("shop", {

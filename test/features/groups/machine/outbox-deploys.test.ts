@@ -3,8 +3,8 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMachine, deliverJobs } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
-import { loggersOf, Mails, serviceOf, shop, workOn } from "../outbox-kit.ts";
 import { halted } from "../bookings-kit.ts";
+import { loggersOf, Mails, serviceOf, shop, workOn } from "../outbox-kit.ts";
 
 const SKIPPED = /`emit` added no job to queue `mails`/;
 

@@ -14,7 +14,7 @@ import { Audits, Mails, NAMES, serviceOf } from "../outbox-kit.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: each build has its own shape
 type State = any;
-type Command = (state: State, guest: string, context: ApplyContext) => unknown;
+type Command = (state: State, guest: string, context: ApplyContext) => void;
 
 const take: Command = ({ taken }, guest) => void taken.push({ guest });
 const build = (parts: object = {}, commands: Record<string, Command> = {}): AnyMachine =>
