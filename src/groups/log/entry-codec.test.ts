@@ -97,8 +97,11 @@ describe("entries", () => {
     const support = (...commands: readonly string[]) => ({ format: 1, version: 2, commands });
     for (const value of [support(), support("add"), support("add", "note")])
       deepEqual(decodeVersion(encodeVersion(value)), value);
-    for (const wrong of [support("note", "add"), support("add", "add"), support("")])
-      throws(() => decodeVersion(encodeVersion(wrong)), DecodeError);
+    const text = (...commands: readonly string[]) =>
+      Buffer.from(encodeVersion(support(...commands))).toString("latin1");
+    const unsorted = Buffer.from(text("add", "pay").replace("add", "sub"), "latin1");
+    for (const wrong of [unsorted, encodeVersion(support("add", "add")), encodeVersion(support(""))])
+      throws(() => decodeVersion(wrong), DecodeError);
     throws(() => decodeVersion(Uint8Array.of(...encodeVersion(support("add")), 0)), DecodeError);
   });
 

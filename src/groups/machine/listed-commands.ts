@@ -117,8 +117,7 @@ export function checkListed(listed: readonly string[], command: unknown): void {
 
 /**
  * The name on which the group must agree before its log may hold this command. Undefined for a command without a name,
- * and for a class without a list. This is not a method, because a runtime from an older copy of the package would lack
- * it.
+ * and for a class without a list.
  *
  * @param value - as passed to `execute`, or the `value` of a decoded command
  * @param decodedName - the `name` of a decoded command

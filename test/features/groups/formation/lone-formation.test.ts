@@ -45,7 +45,8 @@ for (const [title, options, isRefused] of CASES) {
 scenario("processes with `expect: 1` that start together all fail, and acknowledge nothing", async (nodes) => {
   expectErrors(nodes, STOPPED, STOPPED, STOPPED);
   const groups = await nodes.join(["a", "b", "c"], { expect: 1 }, { bootstrap });
-  await nodes.within(3_000, Promise.all(groups.map((group) => rejects(group.execute({ add: 1 }), REFUSED))));
+  // Each waits a second for a group after the one before it has left.
+  await nodes.within(3_100, Promise.all(groups.map((group) => rejects(group.execute({ add: 1 }), REFUSED))));
 });
 
 scenario("a new process with `expect: 1` forms no second group during a partition", async (nodes) => {

@@ -107,7 +107,9 @@ it("`checkHistory` accepts a new queue with a new version, and rejects any other
 it("`checkMachine` compares the messages of two replicas, and of `applyBatch` and `apply`", () => {
   checkMachine(shop(), { commands: () => ({ mail: "ada" }), runs: 4 });
   let outside = 0;
-  const counting = running((context) => emit(context, Mails, `${outside++}`));
+  // A smaller state already fails its trial run.
+  const large = { state: () => ({ filler: new Array(10_001).fill(0) }) };
+  const counting = running((context) => emit(context, Mails, `${outside++}`), large);
   throws(() => checkMachine(counting, { commands: () => RUN, runs: 4 }), /different messages on two replicas/);
   const create = () => ({
     apply: (to: string, context: ApplyContext) => void emit(context, Mails, to),

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { defineQueue, emit } from "../../../../src/collections/index.ts";
-import { Rejection } from "../../../../src/env/index.ts";
+import { type MosaikError, Rejection } from "../../../../src/env/index.ts";
 import { defineMachine } from "../../../../src/groups/machine/define.ts";
 import { setTimer } from "../../../../src/groups/machine/set-timer.ts";
 import type { ApplyContext, NotAsync } from "../../../../src/groups/machine/types.ts";
@@ -147,10 +147,11 @@ scenario("a group fails a mistake on all members, also after its other trial run
     groups.push((await nodes.start(name)).groups.join("shop", { machine, expect: 3 }));
   await groups[0]?.executeMany(new Array<"other">(1_000).fill("other"));
   for (const group of groups) {
-    await rejects(group.executeMany(["other", "act"]), {
-      code: "command-failed",
-      message: /changed state\.counts\.a before/,
-    });
+    await rejects(
+      group.executeMany(["other", "act"]),
+      (error: MosaikError) =>
+        error.code === "command-failed" && /changed state\.counts\.a before/.test(`${error.cause}`),
+    );
     equal((await group.query("all")).result.counts["a"], 1);
   }
 });

@@ -111,7 +111,9 @@ it("`checkMachine` fires timers between the generated commands, and compares the
   checkMachine(ticking, { commands: () => START, runs: 20 });
   ok(seen.lastIndexOf("start") > seen.indexOf("tick") && seen.includes("tick"), seen.join());
   let outside = 0;
-  const counting = running((context) => setTimer(context, `${outside++}`, context.timeMs + 1e9));
+  // A smaller state already fails its trial run.
+  const large = { state: () => ({ ids: new Array(10_001).fill("") }) };
+  const counting = running((context) => setTimer(context, `${outside++}`, context.timeMs + 1e9), large);
   throws(() => checkMachine(counting, { commands: () => START, runs: 4 }), /different timers on two replicas/);
   const buggy = (random: () => number) => ({ set: [random() < 0.5 ? "bug" : "tea", 1] as const });
   throws(() => checkMachine(alarms(), { commands: buggy }), /ring: 'bug'.* threw/);
