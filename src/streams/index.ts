@@ -38,7 +38,7 @@ export {
   type SubstreamProgress,
   ValueBatchWriter,
 } from "./delivery/index.ts";
-export { encodeAccept, encodeHelloPayload, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
+export { encodeAccept, encodeHelloPayload, OUR_SECTIONS, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 export { StreamRegistry, type StreamsOptions } from "./registry.ts";
 export { SendQueue } from "./send-queue.ts";
 export type {

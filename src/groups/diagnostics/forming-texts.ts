@@ -28,12 +28,6 @@ export function awaitsAnswersText(
   return `${start} ${wait}; check that those nodes are reachable, or remove dead addresses from \`bootstrap\``;
 }
 
-/** Follows the name of the option `expect`. */
-export function formsAloneText(group: string, nodes: number): string {
-  const cause = `is 1 for the new group \`${group}\`, but \`bootstrap\` leads to ${nodes} nodes, and each could form its own group`;
-  return `${cause}: set \`expect\` (MOSAIK_EXPECT) to ${Math.min(nodes, 3)}, or set \`formation\` (MOSAIK_FORMATION) to \`allowed\` on one node and \`never\` on the others`;
-}
-
 export function peerLostStoreText(group: string, peers: readonly string[]): string {
   const text = `this node forms no empty group \`${group}\`, because ${listOf(peers)} has lost its store: see that node's problems`;
   return `${text}. If that node will not return, restore a backup, or restart this node to start empty, without the group's data`;

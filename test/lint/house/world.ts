@@ -187,6 +187,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   },
   // A `Socket` wraps the descriptor of a pipe, and connects to nothing.
   { path: /^src\/terminal\/pipes\.ts$/, names: names("node:net node:stream") },
+  // `mosaik send` splits its input into lines.
+  { path: /^src\/cli\/commands\/send\.ts$/, names: names("node:stream") },
+  { path: /^src\/tickets\/host\/proxy\.ts$/, names: names("proxy-from-env") },
   { path: /^src\/backup\/restore\/entries\.ts$/, names: names("modern-tar") },
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },

@@ -1,9 +1,9 @@
 // Twice `expect` members could form two incarnations that share no store.
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { type Sim, type SimNode, simulate } from "../../../../src/sim/index.ts";
+import type { Sim, SimNode } from "../../../../src/sim/index.ts";
 import { Counter, scenario } from "../../../support/groups/nodes.ts";
-import { FIRST_SEED } from "../../../support/seeds.ts";
+import { simulate } from "../../../support/simulate.ts";
 import { join } from "../silence-kit.ts";
 
 const addressesOf = (count: number): string[] => Array.from({ length: count }, (_, at) => `10.0.0.${at + 1}:7000`);
@@ -42,7 +42,7 @@ const FLEETS: readonly (readonly [string, Fleet])[] = [
 
 for (const [title, fleet] of FLEETS) {
   test(`members in two data centers form one group: ${title}`, async () => {
-    await simulate((sim) => joinTogether(sim, fleet), { seed: FIRST_SEED, seeds: 1 });
+    await simulate((sim) => joinTogether(sim, fleet), { seeds: 1 });
   });
 }
 

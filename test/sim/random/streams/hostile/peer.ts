@@ -1,8 +1,7 @@
 import type { SeededRandom } from "../../../../../src/env/index.ts";
 import { Identity } from "../../../../../src/identity/index.ts";
 import type { SimulatedNode } from "../../../../../src/sim/simulation.ts";
-import { STREAM_PROTOCOL } from "../../../../../src/streams/index.ts";
-import { OUR_SECTIONS } from "../../../../../src/streams/messages.ts";
+import { OUR_SECTIONS, STREAM_PROTOCOL } from "../../../../../src/streams/index.ts";
 import type { Connection, Transport } from "../../../../../src/transport/index.ts";
 import { acceptLink, HandshakeError, type Hello, initiateLink, type Link } from "../../../../../src/wire/index.ts";
 import { RunViolation } from "../../../invariants/index.ts";
