@@ -35,7 +35,17 @@ export class SilentMembers {
     }
     for (const entry of directory.inGroup(groupId))
       if (connections.isSilent(entry.id)) this.#entries.set(entry.id, entry);
-    return [...this.#entries.values()];
+    return [...this.#entries.values()].filter((entry) => !this.#isPredecessor(entry));
+  }
+
+  /**
+   * This node has taken over all of the peer's addresses, as after the loss of a disk, so no dial can get an answer.
+   * Private addresses repeat behind NAT, so in a network with relays, discovery must also have dropped the peer.
+   */
+  #isPredecessor({ id, addresses }: PeerEntry): boolean {
+    const { directory } = this.#options;
+    if (addresses.length === 0 || (directory.hasRelays && directory.get(id) !== undefined)) return false;
+    return addresses.every((address) => directory.self.addresses.includes(address));
   }
 
   /** Dials those that discovery has dropped, because a refused connection or a different peer proves an exit. */

@@ -85,13 +85,17 @@ story("mdns: a replay of a dead node's records and goodbyes does not block group
   sim.silence("10.0.0.1:7000");
   const recorded = [...outsider.packets];
   const dialed = watchDials(sim);
-  const group = joinAlone(await sim.node("bob", MDNS));
+  const bob = await sim.node("bob", MDNS);
+  const cache = bob.network.groups.join("cache", { machine: Counter, expect: 1, storage: "memory" });
   await sim.sleep(500);
   for (const bytes of recorded) outsider.socket.send(bytes, GROUP);
   // The replayed address is silent, which delays forming once.
-  await sim.until(() => group.state === "online", { withinMs: 35_000 });
+  await sim.until(() => cache.state === "online", { withinMs: 35_000 });
   await sim.sleep(20_000);
   ok(dialed.length > 0 && dialed.length < 10, `${dialed.length} dials`);
+  // On disk, the wait ends when the record expires, after two minutes.
+  const group = joinAlone(bob);
+  await sim.until(() => group.state === "online", { withinMs: 90_000 });
 });
 
 story("mdns: nodes that discover each other but cannot connect form no group until one crashes", async (sim) => {

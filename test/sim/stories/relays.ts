@@ -129,13 +129,15 @@ story("in-memory voters with forwarded ports restart although their beacon relay
   await voters[0]?.group("counter").execute({ add: 1 }, { timeoutMs: 60_000 });
 });
 
-story("group formation stops waiting for a relay and a member that stay unreachable", async (sim) => {
+story("a group in memory stops waiting for a relay and a member that stay unreachable", async (sim) => {
   await sim.simulation.addNode("hub");
   await startAtHome(sim, "relay", { relay: true, advertise: "192.168.7.7:7000" });
   const bob = await startAtHome(sim, "bob");
   joinCounter(bob, 2);
   await sim.sleep(1_000);
-  await joinCounter(await startAtHome(sim, "ada"), 1).execute({ add: 1 }, { timeoutMs: 33_000 });
+  const { network } = await startAtHome(sim, "ada");
+  const group = network.groups.join("counter", { machine: Counter, expect: 1, storage: "memory" });
+  await group.execute({ add: 1 }, { timeoutMs: 33_000 });
 });
 
 story("a relayed group serves again after its relay returns with a different id", async (sim) => {

@@ -101,6 +101,17 @@ scenario("a first start continues once a member that vanished has provably exite
   await nodes.within(15_000, online(members));
 });
 
+scenario("hosts that have lost their disks do not wait for their previous identities", async (nodes) => {
+  const options = { bootstrap: [addressOf(1)] };
+  await nodes.start("beacon");
+  const fleet = new Fleet(nodes);
+  await online(await startOnDisk(fleet, nodes, OLD, options));
+  for (const name of OLD) nodes.kill(name);
+  const groups: Counters[] = [];
+  for (const name of OLD) groups.push(join(await nodes.start(name, { disk: fleet.diskOf(`${name}2`), ...options })));
+  await nodes.within(10_000, online(groups));
+});
+
 scenario("a node does not wait for the address that it advertises", async (nodes) => {
   const hairpin = "203.0.113.1:7000";
   nodes.wire.crash(hairpin, { silent: true });
