@@ -73,7 +73,7 @@ class Cluster {
     if (this.#hasSnapshots && runtimeOf(machine).create().snapshot !== undefined) {
       const before = this.#snapshotIndexes();
       const isDone = (): boolean => this.#snapshotIndexes().every((index, at) => index > (before[at] ?? 0));
-      while (!isDone() && (await this.#write("ada", writes))) await this.#nodes.sleep(5);
+      while (!isDone() && !this.#isReported && (await this.#write("ada", writes))) await this.#nodes.sleep(5);
       ok(isDone() || this.#isReported, "every member has written a snapshot");
     }
     ok((await this.#write("ada", writes)) || this.#isReported, "the group accepts all commands of this build");
