@@ -229,6 +229,7 @@ async function visitorModules() {
   // A visitor takes the encoding and the renewal of tickets from modules whose other functions need `fits` and `nextVersion`.
   const source = `export { openSearch, openSurvey, clusterStatusOf, splitBootstrap, storedValue } from "./inspection/index.ts";
 export { VERSION } from "./env/index.ts";
+export { isOn, isWrongSetting, NodeSettings, withSettingNames, wrongSetting } from "./settings/index.ts";
 export { fits } from "./discovery/options/index.ts";
 export { nextVersion } from "./discovery/catalog/version.ts";`;
   const only = (result) => (id) => (id === entry ? result : null);
