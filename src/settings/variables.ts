@@ -141,14 +141,14 @@ export class NodeSettings {
 
   get optionalDataDir(): string | undefined {
     const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
-    if (path === undefined && this.isEmpty("MOSAIK_DATA_DIR") && this.given("MOSAIK_STORAGE", "storage") === undefined)
+    if (path === undefined && this.isEmpty("MOSAIK_DATA_DIR") && this.given("MOSAIK_STORAGE") === undefined)
       this.warnings.add("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
     return path;
   }
 
   /** @throws `bad-option` */
   parseStorage(): "memory" | undefined {
-    const given = this.given("MOSAIK_STORAGE", "storage");
+    const given = this.given("MOSAIK_STORAGE");
     if (given === undefined) return undefined;
     if (given.text !== "memory")
       throw wrongSetting(
@@ -156,8 +156,8 @@ export class NodeSettings {
       );
     const dataDir = this.given("MOSAIK_DATA_DIR", "data-dir");
     if (dataDir === undefined) return given.text;
-    // An option takes precedence over a variable, but only in favor of the disk.
-    if (given.name === "MOSAIK_STORAGE" && dataDir.name !== "MOSAIK_DATA_DIR") return undefined;
+    // An option takes precedence over a variable.
+    if (dataDir.name !== "MOSAIK_DATA_DIR") return undefined;
     throw wrongSetting(`${given.name} is \`memory\`, but ${dataDir.name} is set: remove one of them`);
   }
 

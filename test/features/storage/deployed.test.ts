@@ -115,7 +115,6 @@ test("`mosaik serve` and `mosaik vote` follow the same rule", async (t) => {
     const [code, stderr] = await run([]);
     equal(code, 2);
     match(stderr, MISSING.message);
-    equal((await run(["--storage", "memory"]))[0], 0);
     equal((await run([], { MOSAIK_STORAGE: "memory" }))[0], 0);
     equal((await run(["--data-dir", folderOf(t)], { MOSAIK_STORAGE: "memory" }))[0], 0);
   }
