@@ -1,6 +1,7 @@
 // What follows if a replay does not match a digest in the log. See `replay-check.ts`.
 import type { MemberContext } from "../context/member-context.ts";
 import type { DigestRecord } from "../log/digest-record.ts";
+import { changedStateFields, haveEffectsChanged } from "../replica/field-digests.ts";
 import type { Replica } from "../replica/replica.ts";
 
 type Acceptance = Pick<MemberContext, "acceptHistory">;
@@ -27,16 +28,18 @@ export function isBinding(record: DigestRecord, context: Acceptance): boolean {
  * True if the state must not be used. A custom snapshot may vary for the same state, so only its messages and timers
  * count.
  *
- * @param fields - the result of `changedFields`
+ * @param replayed - the digests of `replica`
  */
-export function mustHalt(record: DigestRecord, fields: readonly string[], context: Acceptance): boolean {
-  return isBinding(record, context) && (record.isPlain || fields.length > 0);
+export function mustHalt(record: DigestRecord, replayed: DigestRecord, replica: Replica, context: Acceptance): boolean {
+  if (!isBinding(record, context)) return false;
+  if (haveEffectsChanged(record, replayed)) return true;
+  return record.isPlain && changedStateFields(record, replayed, replica.plainFields.current) !== undefined;
 }
 
 /** For a state that must not be used. */
 export function haltText(record: DigestRecord, fields: readonly string[]): string {
   return (
-    `${differenceText(record, fields)}, so a command has changed or is not deterministic. No data was deleted. ` +
+    `${differenceText(record, fields)}, so a command has changed or is not deterministic, or a query changes the state. No data was deleted. ` +
     `To roll back, start the previous build. To change a command, ${KEEP_OLD_BEHAVIOR}. ` +
     `To accept the new state, pass \`acceptHistory: ${record.series}\` to \`join\` on all members. ` +
     "To start afresh in development, stop the process and delete its `dataDir`"

@@ -102,7 +102,7 @@ async function haltIfChanged(
   let step = steps.next();
   for (; step.done !== true; step = steps.next()) if (pause.isDue) await pause.take();
   const changed = changedFields(record, step.value, replica.plainFields.current);
-  if (changed !== undefined && mustHalt(record, changed, context))
+  if (changed !== undefined && mustHalt(record, step.value, replica, context))
     replica.halt(undefined, "?", haltText(record, changed));
 }
 

@@ -1,6 +1,6 @@
 // Deploys that add a queue to `emits`, or change what a command emits.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { defineMachine, deliverJobs } from "../../../../src/index.ts";
+import { defineMachine, defineQueue, deliverJobs, emit } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
 import { halted } from "../bookings-kit.ts";
@@ -127,6 +127,23 @@ scenario("a member whose replay has changed a message halts, and delivers nothin
   deliverJobs(group, jobs, Mails);
   await nodes.sleep(5_000);
   deepEqual([early.values, values], [[], ["ada"]]);
+});
+
+scenario("a member whose replay has only reordered the keys of a message keeps serving", async (nodes) => {
+  const Letters = defineQueue<object>("letters");
+  const sending = (letter: object) =>
+    defineMachine("shop", {
+      state: () => ({ count: 0 }),
+      emits: [Letters],
+      commands: { mail: (state, _: string, context) => emit(context, Letters, letter) && ++state.count },
+      queries: { count: ({ count }) => count },
+    });
+  const { deploy } = serviceOf(nodes, 1);
+  await (await deploy("ada", sending({ to: "bob", id: 7 }))).execute({ mail: "one" });
+  const group = await deploy("ada", sending({ id: 7, to: "bob" }));
+  equal((await group.query("count")).result, 1);
+  await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);
+  expectErrors(nodes, ...nodes.log.filter(({ level }) => level === "error").map(({ message }) => message));
 });
 
 scenario("the comparison of replicas repairs a member whose messages differ", async (nodes) => {
