@@ -5,6 +5,8 @@
 // | changes the state, then throws a Rejection | its copy, and one on which it did not run                   |
 // | stores a value such as `randomUUID()`      | any two copies                                              |
 // | changes an object that is in two places    | a copy that shares the object, and one as a restart gives   |
+//
+// A query that changes the state, as with `state.list.sort()`, is found in the same way.
 import { isRejection } from "../../env/index.ts";
 import { smallCopyOf } from "./plain/plain-copy.ts";
 import { findDifference } from "./plain/plain-difference.ts";
@@ -32,9 +34,9 @@ interface Run {
   readonly effects: readonly unknown[];
 }
 
-/** Checks the first runs of each command, and every run of a command that has failed a check. */
+/** Checks the first runs of each command or query, and every run of one that has failed a check. */
 export class MistakeCheck {
-  /** The values that the checks of each command have used. */
+  /** The values that the checks of each name have used. */
   readonly #used = new Map<string, number>();
   readonly #faulty = new Set<string>();
   /** The state is too large, or is not plain data. */
@@ -46,12 +48,25 @@ export class MistakeCheck {
 
   /** Returns the error that the command must fail with, if any. Leaves the state as it is. */
   check(name: string, state: object, runOn: RunOnCopy): TypeError | undefined {
+    return this.#checkCopy(name, state, (restarted) => findMistake(state, restarted, runOn));
+  }
+
+  /** Like `check`, for a query. */
+  checkQuery(name: string, state: object, runOn: (copy: object) => unknown): TypeError | undefined {
+    return this.#checkCopy(name, state, (copy) => {
+      run(copy, () => [runOn(copy)]);
+      const changed = findDifference(copy, state, "state", COMPARED_VALUES_MAX);
+      return changed && `changed ${changed}, which a query must not do: work on a copy, as in \`[...list].sort()\``;
+    });
+  }
+
+  #checkCopy(name: string, state: object, find: (restarted: object) => string | undefined): TypeError | undefined {
     const restarted = smallCopyOf(state, STATE_VALUES_MAX, "split");
     if (restarted === undefined) {
       this.#hasEnded = true;
       return undefined;
     }
-    const mistake = findMistake(state, restarted.copy, runOn);
+    const mistake = find(restarted.copy);
     if (mistake !== undefined) this.#faulty.add(name);
     const used = (this.#used.get(name) ?? 0) + Math.max(restarted.values, STATE_VALUES_MIN);
     this.#used.set(name, this.#faulty.has(name) ? 0 : used);

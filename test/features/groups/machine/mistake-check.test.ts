@@ -155,3 +155,20 @@ scenario("a group fails a mistake on all members, also after its other trial run
     equal((await group.query("all")).result.counts["a"], 1);
   }
 });
+
+scenario("a query that changes the state fails each time, and leaves it as it was", async (nodes) => {
+  const machine = defineMachine("scores", {
+    state: () => ({ scores: [2, 1] }),
+    commands: {},
+    queries: {
+      inPlace: ({ scores }) => scores.sort(),
+      sorted: ({ scores }) => scores.toSorted(),
+      all: (state) => state,
+    },
+  });
+  const group = (await nodes.start("ada")).groups.join("scores", { machine, expect: 1 });
+  for (let runs = 0; runs < 600; runs++)
+    await rejects(group.query("inPlace"), /`inPlace` changed state\.scores\[\d\], which a query must not do/);
+  deepEqual((await group.query("sorted")).result, [1, 2]);
+  deepEqual((await group.query("all")).result, { scores: [2, 1] });
+});
