@@ -164,6 +164,12 @@ export function driverOf(database: Database, root: Target, takeTransaction: () =
   };
 }
 
+/** The connection of a Kysely transaction, or of the instance that `connection()` passes. */
+export function connectionOf(orm: object): Promise<DriverConnection> {
+  type Executor = { provideConnection(use: (connection: unknown) => unknown): Promise<DriverConnection> };
+  return (orm as { getExecutor(): Executor }).getExecutor().provideConnection(async (connection) => connection);
+}
+
 async function execute(
   target: Target,
   { sql, parameters, query }: CompiledQuery,
