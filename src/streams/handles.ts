@@ -17,6 +17,7 @@ import {
   mosaikError,
   OpenWaits,
   orAborted,
+  recordSideEffect,
   requireCalls,
   silentLogger,
   type Wait,
@@ -176,10 +177,12 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   send(value: In, options?: Deadline): Promise<void> {
+    recordSideEffect(this.#node.name);
     return sendTracer.isActive ? this.#traceSend(value, options) : this.#sendOne(value, options);
   }
 
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void> {
+    recordSideEffect(this.#node.name);
     const run = async (): Promise<void> => {
       this.checkOptions("sendMany", options);
       const limits = { ...options };
@@ -189,6 +192,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   trySend(value: In): "queued" | "full" | "offline" {
+    recordSideEffect(this.#node.name);
     return sendTracer.isActive ? this.#traceTrySend(value) : this.#trySend(value);
   }
 

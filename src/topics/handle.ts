@@ -11,7 +11,6 @@ import {
   type Deadline,
   type Env,
   isClosedOrAborted,
-  isInSqlTransaction,
   kindOf,
   LIMITS,
   type Logger,
@@ -19,9 +18,9 @@ import {
   type MosaikError,
   mosaikError,
   orAborted,
+  recordSideEffect,
   type Subscription,
   showAs,
-  warnOfWriteInTransaction,
 } from "../env/index.ts";
 import { checkCount } from "../matching/index.ts";
 import type { Selector } from "./channel-index.ts";
@@ -77,7 +76,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
       checkChannel("channel", channel);
       if (options !== undefined) checkOptions(options, DEADLINE, STRICT);
       this.#assertUsable(options?.signal);
-      if (isInSqlTransaction()) warnOfWriteInTransaction(this.#logger, channel);
+      recordSideEffect(channel);
       const waiting =
         options?.timeoutMs === undefined
           ? this.#topic.publish(channel, value, options?.signal)
