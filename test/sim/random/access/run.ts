@@ -1,4 +1,3 @@
-import { LIMITS } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { forbidFalseProblems } from "../../invariants/false-problems.ts";
@@ -86,9 +85,7 @@ class AccessRun {
     const { simulation, plan, spared } = this.stage;
     simulation.trace.add("sim", `plans ${JSON.stringify(plan)}`);
     await this.#gather();
-    // An unauthenticated peer at a bootstrap address may never answer, and the group waits for it before it forms.
-    const hasSilentAddress = plan.stranger !== undefined || plan.hand !== undefined;
-    await this.#expectAllIn(hasSilentAddress ? LIMITS.formingSilenceMs : 0);
+    await this.#form();
     if (plan.faults.length === 0) for (const { peerId } of this.#members) spared.add(peerId);
     const storm = new Storm(this.stage, this.#members);
     const storming = storm.run();
@@ -125,6 +122,18 @@ class AccessRun {
     }
   }
 
+  /** An outsider at a bootstrap address may never answer, and the group waits until the operator removes that address. */
+  async #form(): Promise<void> {
+    const { simulation } = this.stage;
+    const { name, network, address } = (this.#members[1] as Member).node;
+    const listAs = (one: string): Promise<void> =>
+      network.update({ bootstrap: this.#bootstrapOf(one).filter((other) => other !== address) });
+    await simulation.sleep(5_000);
+    await listAs(GUEST);
+    await this.#expectAllIn();
+    await listAs(name);
+  }
+
   /** Members know the addresses of the voters. One of them also dials the outsiders, and the full-node outsider dials the producer. */
   #bootstrapOf(name: string): readonly string[] {
     const { simulation, plan } = this.stage;
@@ -142,7 +151,7 @@ class AccessRun {
     return member;
   }
 
-  async #expectAllIn(formingMs = 0): Promise<void> {
+  async #expectAllIn(): Promise<void> {
     const { world } = this.stage.simulation;
     const sinceUs = world.nowUs;
     const members = this.#members;
@@ -153,7 +162,7 @@ class AccessRun {
     );
     this.times.returnMs = Math.floor((world.nowUs - sinceUs) / 1_000);
     const serviceMs = this.stage.plan.hasStreamRule ? SERVICE_MS.withStreamRule : SERVICE_MS.usual;
-    await expectWithin(this.stage, "access-returns", formingMs + serviceMs, () => this.load.serve(members, sinceUs));
+    await expectWithin(this.stage, "access-returns", serviceMs, () => this.load.serve(members, sinceUs));
     this.times.serviceMs = Math.floor((world.nowUs - sinceUs) / 1_000);
   }
 }

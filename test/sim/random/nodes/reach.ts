@@ -99,6 +99,7 @@ export class BootstrapPlan {
   readonly #left: Address[] = [];
   #addresses = 0;
   #silentUntilUs: number;
+  #staleUntilUs = Number.POSITIVE_INFINITY;
 
   constructor(simulation: Simulation, plan: ReachPlan) {
     this.#simulation = simulation;
@@ -121,6 +122,13 @@ export class BootstrapPlan {
     const options: NetworkOptions =
       bootstrap === "addresses" ? {} : { bootstrap: bootstrap === "name" ? NAME : BALANCER };
     return withDeadAddress.has(name) ? { ...options, advertise: [this.#deadAddress(name), address] } : options;
+  }
+
+  /** Sets the `bootstrap` of a running node to the addresses of `side`, or back to what it started with. */
+  list(node: SimulatedNode, side?: readonly SimulatedNode[]): Promise<void> {
+    if (side === undefined && this.#plan.bootstrap === "name") return node.network.update({ bootstrap: NAME });
+    const others = (side ?? this.#simulation.nodes).filter((other) => other !== node);
+    return node.network.update({ bootstrap: others.map(({ address }) => address) });
   }
 
   /** An address that leads nowhere. A node that dials it has to try the next one. */
@@ -164,6 +172,11 @@ export class BootstrapPlan {
     return `10.0.${1 + (this.#addresses >> 8)}.${this.#addresses & 255}:${PORT}`;
   }
 
+  /** The DNS name no longer leads to the machine that is gone, from this long from now on. */
+  removeStaleRecord(afterMs: number): void {
+    this.#staleUntilUs = this.#simulation.world.nowUs + afterMs * 1_000;
+  }
+
   /** The DNS server is unresponsive for this long from now on. */
   silenceNames(forMs: number): void {
     this.#silentUntilUs = this.#simulation.world.nowUs + forMs * 1_000;
@@ -178,7 +191,7 @@ export class BootstrapPlan {
     const listed = nodes.filter(({ name }) => world.nowUs >= (this.#appearsAtUs.get(name) ?? 0));
     faults.count("late-name", nodes.length - listed.length);
     const hosts = listed.flatMap(({ address }) => parseAddress(address)?.host ?? []);
-    return this.#plan.isStale ? [...hosts, GONE] : hosts;
+    return this.#plan.isStale && this.#simulation.world.nowUs < this.#staleUntilUs ? [...hosts, GONE] : hosts;
   }
 
   /**

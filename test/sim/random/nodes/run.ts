@@ -165,7 +165,14 @@ class NodeRun {
     const { founders, isStormyStart, firstSide } = this.plan;
     const divide = firstSide > 0 ? this.#divide() : undefined;
     for (const name of founders) await this.#addNode(name);
-    for (const node of this.#simulation.nodes) this.#join(node);
+    const { nodes } = this.#simulation;
+    // On disk, each side forms a group only if it lists no node of the other one.
+    const sides =
+      divide !== undefined && this.plan.isDurable ? [nodes.slice(0, firstSide), nodes.slice(firstSide)] : [];
+    for (const side of sides) for (const node of side) await this.#reach.list(node, side);
+    for (const node of nodes) this.#join(node);
+    // A group on disk waits for a silent address until the operator removes it.
+    if (this.plan.isDurable) this.#reach.removeStaleRecord(LIMITS.formingSilenceMs / 2);
     if (!isStormyStart && divide === undefined) await this.#expectMeeting(FORM_MS);
     // A dead address, a stale DNS record, a node behind NAT and the other side of a divide are silent.
     const { reach, nat } = this.plan;
@@ -178,6 +185,7 @@ class NodeRun {
     if (divide === undefined) return;
     await this.#simulation.sleep(this.#random.between(500, 4_000));
     this.#simulation.networkFaults.end(divide);
+    for (const node of sides.flat()) if (node.isUp) await this.#reach.list(node);
   }
 
   /** Adds a node. In half of the runs each clock runs at its own speed. */
