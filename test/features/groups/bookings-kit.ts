@@ -42,7 +42,7 @@ export function serviceOf(nodes: Nodes, expect: number, snapshotEveryEntries = 1
     return network.groups.join("shop", {
       ...role,
       machine,
-      acceptHistory,
+      ...(acceptHistory !== undefined && { acceptHistory }),
       tuning: { snapshotEveryEntries },
     }) as unknown as Bookings;
   };
