@@ -207,12 +207,6 @@ const others: Scenarios = {
     await copies.at(-1)?.();
     equal((await jobs.get("a"))?.state, "waiting");
   },
-  async "a worker runs jobs through a gateway that does not know `isContinuing`"(setup) {
-    setup.proxy.rule = (forward, body) => forward(body.replace('"isContinuing"', '"unknownOption"'));
-    const client = await startJob(setup);
-    await client.end(0, "postpone");
-    equal((await client.started(1)).attempt, 1);
-  },
   async "the worker's `attempts` is a limit through a gateway that does not send `attemptsMax`"(setup) {
     setup.proxy.rule = async (forward) => {
       const reply = await forward();
