@@ -182,6 +182,8 @@ export class Crowd {
       [...this.#entries.values()].filter(({ id, groups }) => id !== node.id && groups.includes(group));
     const directory: Partial<PeerDirectory> = {
       selfId: node.id,
+      // Groups read only its addresses.
+      self: { addresses: [node.address] } as unknown as PeerEntry,
       get: (id) => this.#entries.get(id),
       // Groups only count them.
       peers: () => [...this.#entries.keys()].filter((id) => id !== node.id).map((id) => ({ id }) as Peer),

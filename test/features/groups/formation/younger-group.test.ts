@@ -234,6 +234,7 @@ scenario("both sides stay ready if each has the older incarnation of a different
     for (const name of side) await nodes.network(name).update({ bootstrap: side.map(addressOf) });
     const tenants = side.map((name) => nodes.network(name).groups.join("tenant", { expect: 3, machine: Counter }));
     await tenants[0]?.execute({ add: 1 });
+    await nodes.sleep(10_000);
     for (const name of side) await nodes.network(name).update({ bootstrap });
   }
   await meetAsRivals(nodes, fleet);

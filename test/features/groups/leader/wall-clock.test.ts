@@ -145,8 +145,10 @@ scenario("a jump does not make a young group the senior", async (nodes) => {
   await fleet.group("ada").execute({ add: 5 });
   await nodes.sleep(10_000);
   for (const name of younger) nodes.world.node(name).jumpWallClock(-DAY_MS);
-  await fleet.start(younger, { apartFrom: older });
-  await fleet.untilReady(younger, 90_000);
+  const bootstrap = [1, 2, 3, 4].map((place) => `10.0.0.${place}:7000`);
+  await fleet.start(younger, { apartFrom: older, node: { bootstrap: bootstrap.slice(1) } });
+  await fleet.untilReady(younger);
+  for (const name of younger) await nodes.network(name).update({ bootstrap });
   for (const name of younger) nodes.world.node(name).jumpWallClock(DAY_MS);
   await nodes.sleep(2_000);
   await fleet.group("dan").execute({ add: 100 });
