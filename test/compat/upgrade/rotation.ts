@@ -73,9 +73,9 @@ class Rotation {
   }
 
   async rotate(): Promise<void> {
-    await this.#update([OLD, NEW]);
-    const former = this.#members.at(-1) as Node;
-    await this.#update([NEW, OLD], this.#members.slice(0, -1));
+    const [updated, former] = [this.#members.slice(0, -1), this.#members.at(-1) as Node];
+    await this.#update([OLD, NEW], updated);
+    await this.#update([NEW, OLD], updated);
     await this.#expectWithoutFirst([former.peerId]);
     await this.#update([NEW, OLD], [former]);
     await this.#expectWithoutFirst([]);
