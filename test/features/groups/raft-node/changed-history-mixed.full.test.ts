@@ -98,13 +98,16 @@ for (const names of [["ada"], NAMES]) {
 }
 
 scenario("an upgrade halts no member if only the leader's snapshot has kept the old state", async (nodes) => {
-  const { roll, groups } = serviceOf(nodes, NAMES);
+  const { start, roll, groups } = serviceOf(nodes, NAMES);
   const cyd = await roll("old", limit(100));
   await cyd.execute(CHOIR);
   await cyd.compact();
   await book(cyd, 1);
-  await roll("old", limit(4));
-  const leader = await roll("new", limit(4), ["cyd"]);
+  await nodes.sleep(5_000);
+  // One at a time, each would copy the state of the other two.
+  for (const name of NAMES) await start(name, "new", limit(4));
+  for (const group of groups.values()) await group.when.online();
+  const leader = groups.get("cyd") as Bookings;
   if (!leader.isLeader) await leader.transferLeadership(nodes.network("cyd").peerId);
   await book(leader, 2);
   await nodes.sleep(5_000);
