@@ -40,7 +40,11 @@ it("the leader keeps its log from the moment that a voter's source starts to has
       () => sim.sleep(3_000),
       async () => {
         await late.node.restart();
+        // The other follower connects first, so that it can become the source.
+        sim.cut(late.node, leader.node);
         const db = open(late.node);
+        await sim.sleep(2_000);
+        sim.heal();
         for (; db.group.state !== "online"; written++) {
           ok(written < 300, "the copy ends under steady writes");
           await insert(leader.db, 1);

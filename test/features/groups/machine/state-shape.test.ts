@@ -1,4 +1,4 @@
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, doesNotReject, equal, rejects } from "node:assert/strict";
 import { defineMachine } from "../../../../src/groups/index.ts";
 import { expectErrors, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
@@ -41,7 +41,7 @@ scenario("a migration runs once, and can be rolled back until the next snapshot"
   deepEqual(nodesThatLogged(nodes, NO_ROLLBACK), []);
   for (const sales of [71, 121]) {
     const group = await deploy("ada", Renamed);
-    await repeat(50, () => group.execute("sell"));
+    await doesNotReject(repeat(50, () => group.execute("sell")));
     deepEqual((await group.query("all")).result, { sales });
   }
   deepEqual(nodesThatLogged(nodes, NO_ROLLBACK), ["ada"]);
