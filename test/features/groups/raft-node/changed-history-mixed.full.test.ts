@@ -43,7 +43,12 @@ function serviceOf(nodes: Nodes, names: readonly string[]) {
     }
     return groups.get(some.at(-1) as string) as Bookings;
   };
-  return { start, roll, groups };
+  /** In a rolling deploy, each member would copy the state of the other two. */
+  const restartAll = async (release: Release, machineOf: (define: Define) => AnyMachine) => {
+    for (const name of names) await start(name, release, machineOf);
+    for (const group of groups.values()) await group.when.online();
+  };
+  return { start, roll, restartAll, groups };
 }
 
 const limit = (seatsMax: number) => (define: Define) => bookings(seatsMax, [], define);
@@ -67,9 +72,10 @@ for (const names of [["ada"], NAMES]) {
   );
 
   scenario(`an upgrade of ${names.length} halts no member whose old log replays differently`, async (nodes) => {
-    const { roll, groups } = serviceOf(nodes, names);
+    const { roll, restartAll, groups } = serviceOf(nodes, names);
     await (await roll("old", limit(100))).execute(CHOIR);
-    for (const release of ["old", "new", "new"] as const) await book(await roll(release, limit(4)), 2);
+    await restartAll("old", limit(4));
+    for (let time = 0; time < 2; time++) await book(await roll("new", limit(4)), 2);
     match(names.map((name) => reportOf(nodes, name)).join(), /until the next snapshot/);
     for (const group of groups.values()) await group.compact({ force: true });
     for (let time = 0; time < 2; time++) await book(await roll("new", limit(4)), 2);
@@ -98,15 +104,13 @@ for (const names of [["ada"], NAMES]) {
 }
 
 scenario("an upgrade halts no member if only the leader's snapshot has kept the old state", async (nodes) => {
-  const { start, roll, groups } = serviceOf(nodes, NAMES);
+  const { roll, restartAll, groups } = serviceOf(nodes, NAMES);
   const cyd = await roll("old", limit(100));
   await cyd.execute(CHOIR);
   await cyd.compact();
   await book(cyd, 1);
   await nodes.sleep(5_000);
-  // One at a time, each would copy the state of the other two.
-  for (const name of NAMES) await start(name, "new", limit(4));
-  for (const group of groups.values()) await group.when.online();
+  await restartAll("new", limit(4));
   const leader = groups.get("cyd") as Bookings;
   if (!leader.isLeader) await leader.transferLeadership(nodes.network("cyd").peerId);
   await book(leader, 2);
