@@ -1,15 +1,14 @@
-// The real code of 0.3.0 reads the time that a graceful shutdown has stored. It needs the git history.
+// The real code of the previous release reads the time that a graceful shutdown has stored. It needs the git history.
 import { equal, ok } from "node:assert/strict";
 import { SimDisk } from "../../../src/storage/index.ts";
-import { defineMap, releaseOf } from "../../compat/builds/builds.ts";
+import { defineMap, latestRelease } from "../../compat/builds/builds.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 
 const Codes = defineMap<string, string>("codes");
-const release = await releaseOf("0.3.0");
+const release = await latestRelease();
 
 scenario("a rollback keeps the TTL that was left", async (nodes) => {
   const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
-  // A group that this code forms starts at a version that the release cannot open.
   const first = await nodes.start("ada", { disk, create: release.createNode });
   await first.collections.join("shop", { expect: 1 }).collection(Codes).set("first", "1");
   await first.close();
