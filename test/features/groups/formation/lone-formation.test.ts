@@ -1,8 +1,8 @@
 // With `expect: 1`, each of several nodes could form its own group, so none does unless `formation` allows it.
-import { equal, rejects } from "node:assert/strict";
+import { equal, match, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { asSiblings } from "../../../../src/discovery/index.ts";
-import type { NetworkOptions } from "../../../../src/index.ts";
+import { defineMap, type NetworkOptions } from "../../../../src/index.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { SimDisk } from "../../../../src/storage/index.ts";
 import { Counter, type Counters, counted, expectErrors, scenario } from "../../../support/groups/nodes.ts";
@@ -47,6 +47,17 @@ scenario("processes with `expect: 1` that start together all fail, and acknowled
   const groups = await nodes.join(["a", "b", "c"], { expect: 1 }, { bootstrap });
   // Each waits a second for a group after the one before it has left.
   await nodes.within(3_100, Promise.all(groups.map((group) => rejects(group.execute({ add: 1 }), REFUSED))));
+});
+
+scenario("the first write to a collection names the refusal as its cause", async (nodes) => {
+  expectErrors(nodes, STOPPED);
+  for (const name of ["a", "b"]) await nodes.start(name);
+  const group = (await nodes.start("c", { bootstrap })).collections.join("counter", { expect: 1 });
+  await rejects(group.collection(defineMap("stock")).set("tea", 3), ({ outcome, cause }) => {
+    equal(outcome, "not-applied");
+    match(String(cause), REFUSED.message);
+    return true;
+  });
 });
 
 scenario("a new process with `expect: 1` forms no second group during a partition", async (nodes) => {
