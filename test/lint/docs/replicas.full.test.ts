@@ -21,6 +21,11 @@ const TESTED_ELSEWHERE = [
   "mosaik/tdx",
   // It runs on one node, after the others are lost: see `test/features/groups/formation/recover.test.ts`.
   ".recover(",
+  // They need SvelteKit or Nuxt: see `test/compat/package`.
+  "$app/",
+  "import.meta.prerender",
+  // It is the only member: see `test/features/gateway`.
+  "{ expect: 1 }",
 ];
 /** Reports to the test once the node has met both others and is ready. It also stands in for the registry of the discovery guide. */
 const WATCHER = `
@@ -92,9 +97,7 @@ for (const [at, { place, program }] of replicatedExamples().entries()) {
       const env = {
         ...{ MOSAIK_LISTEN: address, MOSAIK_BOOTSTRAP: addresses.join(), MOSAIK_SECRET: "a secret of this test only" },
         ...{ PORT: "0", HOST: "127.0.0.1", MOSAIK_HTTP_TOKEN: "a-token-of-this-test-only" },
-        // Observers need a voter.
-        MOSAIK_EXPECT: "1",
-        ROLE: copy === 0 ? "voter" : "app",
+        MOSAIK_EXPECT: "3",
         ...{ MOSAIK_LOG: "error", NODE_IDENTITY: String(copy + 1).repeat(64) },
       };
       return spawn(process.execPath, [main], { cwd, env, stdio: ["ignore", "ignore", "inherit", "ipc"] });
