@@ -18,6 +18,7 @@ const FOLDERS = [
 const NOT_EXPORTED = {
   "compute a type from a state machine's handlers":
     "Entries Given HandlerResult InputOf Invocation Invocations Received ReturnOf Synchronous Tagged",
+  "check a class's list of commands": "CommandName CompleteList OnlyField",
   "select the methods of a collection":
     "Arities KindMethods METHODS MethodName OtherWrite ReadName Reads Table TrackedRead Write WriteName",
   "are a part of an exported type": "ErrorLabels ExposedCollections Prefix RemotePeerId Watch",
