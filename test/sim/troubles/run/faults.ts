@@ -5,6 +5,7 @@ import type { Act, Member, Scene } from "./scene.ts";
 export const crash: Act = async ({ member, deployment, end }) => {
   member.crash();
   deployment.probe.forget(member.name);
+  deployment.probe.chargeOutcomesTo(member.name);
   await end;
   await member.restart();
 };

@@ -128,6 +128,12 @@ export class Probe {
     for (const [key, { members }] of this.#open) if (members.includes(member)) this.#open.delete(key);
   }
 
+  /** A member that has crashed may hold the job or the report of any open outcome, which then waits for its lease. */
+  chargeOutcomesTo(member: string): void {
+    for (const [key, work] of this.#open)
+      if (work.lane === "outcome") this.#open.set(key, { ...work, members: [member] });
+  }
+
   /** Counts all open work as failed. */
   finish(): Partial<Record<LaneName, LaneResult>> {
     this.recordLeading();
