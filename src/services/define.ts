@@ -14,8 +14,8 @@ export interface ServiceRuntime {
 const RUNTIME = Symbol.for("mosaik.service/1");
 
 /**
- * Defines a function that other nodes can call. A schema does not remove fields before sending: the original value is
- * sent, and the receiver gets the schema's output. Peers that use the same name share the same service.
+ * Defines a function that other nodes can call. The fields that a schema strips are not sent. Peers that use the same
+ * name share the same service.
  *
  * @example
  * const Quotes = defineService<{ item: string }, number>("quotes");

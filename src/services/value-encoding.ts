@@ -4,6 +4,7 @@ import {
   cutText,
   encodeMessagePack,
   encodeMessagePackPooled,
+  omitStrippedFields,
   type PlainIssue,
   tryValidate,
 } from "../wire/index.ts";
@@ -14,8 +15,7 @@ const ISSUES_MAX = 16;
 const ISSUE_BYTES_MAX = 256;
 
 /**
- * Validates and encodes a request, a reply or a `Rejection`. The value itself is sent, because the receiver applies the
- * schema again.
+ * Validates and encodes a request, a reply or a `Rejection`. The fields that its schema strips are left out.
  *
  * @throws `schema-rejected`, `not-encodable`, `too-large`
  */
@@ -24,8 +24,9 @@ export function encodeValue(
   part: "request" | "reply" | "rejection",
   value: unknown,
 ): Uint8Array {
-  const checked = part === "rejection" ? undefined : tryValidate(service[part], value);
-  if (checked?.ok === false) {
+  const schema = part === "rejection" ? undefined : service[part];
+  const checked = tryValidate(schema, value);
+  if (!checked.ok) {
     const path = checked.issues[0]?.path.join(".");
     const where = path ? ` at ${JSON.stringify(shorten(path))}` : asyncSchemaHint(checked.issues);
     throw mosaikError("schema-rejected", `${describe(service, part)} does not match its schema${where}`, {
@@ -36,7 +37,9 @@ export function encodeValue(
   }
   let bytes: Uint8Array;
   try {
-    bytes = encodeMessagePackPooled(part === "rejection" ? contentOf(value as Rejection) : value, 2, part);
+    const sent =
+      part === "rejection" ? contentOf(value as Rejection) : omitStrippedFields(schema, value, checked.value);
+    bytes = encodeMessagePackPooled(sent, 2, part);
   } catch (cause) {
     const reason = MosaikError.is(cause, "not-encodable") ? `: ${cause.message.replace(" (not-encodable)", "")}` : "";
     const message = `${describe(service, part)} cannot be encoded${reason}`;

@@ -2,12 +2,11 @@ import type { Peer } from "../discovery/index.ts";
 import { deferred, LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type Dial, type DialClose, DialingSide, OnlineState, type PeerLink } from "../matching/index.ts";
-import { LinkRefused } from "../transport/index.ts";
 import { type ByteReader, CLOSE, DecodeError, tryValidate, type Validated } from "../wire/index.ts";
 import type { StreamContext } from "./context.ts";
 import { type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
-import { type ConsumerHello, decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
+import { type ConsumerHello, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
 import type { Channel } from "./types.ts";
 
@@ -53,6 +52,7 @@ export class LocalConsumer {
    */
   #waitingSinceMs: number;
   #hasWarned = false;
+  #hasWarnedOfMismatch = false;
   /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
   #refused = 0;
   #closing: Promise<void> | undefined;
@@ -228,24 +228,11 @@ export class LocalConsumer {
     };
     if (id === directory.selfId) return dialLocal(withHistory());
     const { payload } = encodeConsumerHello(opening);
-    const link = await connectionCap.run(id, signal, () => {
+    return connectionCap.run(id, signal, () => {
       const addresses = directory.get(id)?.addresses ?? [];
       const hello = { payload: () => payload, sections: () => encodeConsumerHello(withHistory()).sections };
       return endpoint.dial({ id, addresses }, STREAM_PROTOCOL, { signal, ...hello });
     });
-    const isUnderstood = criteria?.form !== 2 || decodeAbilities(link.remoteSections).valueForm >= 2;
-    return isUnderstood ? link : this.#rejectOutdatedProducer(link);
-  }
-
-  /** A 0.1.0 producer ignores these criteria, and would send all values. */
-  #rejectOutdatedProducer(link: PeerLink): never {
-    const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read these criteria" };
-    link.start({ onFrame: () => {}, onClose: () => {} });
-    void link.close(close.code, close.reason);
-    const fields = { stream: this.#options.runtime.name, peer: UniqueId.short(link.remoteId) };
-    const problem = "a producer's version of mosaik cannot read criteria with values such as NaN, -0 or a Set";
-    this.#context.logger.warn(fields, `${problem}, so this consumer gets no values: upgrade the producer`);
-    throw new LinkRefused({ ...close, by: "us" });
   }
 
   #onLink(source: ProducerLink, link: PeerLink): void {
@@ -344,6 +331,9 @@ export class LocalConsumer {
     if (sinceUs !== undefined && this.#freeSlots === 1) this.#waitingSinceMs = this.#dialer.nowMs;
     if (close === undefined) return;
     const fields = { peer: UniqueId.short(id), stream: this.#options.runtime.name, ...close };
-    this.#context.logger.debug(fields, "a link to a producer ended");
+    if (close.code !== CLOSE.streamMismatch || this.#hasWarnedOfMismatch)
+      return this.#context.logger.debug(fields, "a link to a producer ended");
+    this.#hasWarnedOfMismatch = true;
+    this.#context.logger.warn(fields, "a producer has rejected this consumer: define the stream alike on both nodes");
   }
 }

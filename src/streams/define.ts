@@ -17,6 +17,7 @@ import {
   type InlineCodec,
   inlineCodec,
   inlineMessagePack,
+  omitStrippedFields,
   parseWithSchema,
   type Schema,
   type ValueForm,
@@ -48,7 +49,7 @@ const RUNTIME = Symbol.for("mosaik.stream/1");
  *
  * @param name - at most `LIMITS.nameBytesMax` (256) bytes
  * @param options.schema - validates a value at the producer and again at each consumer, which receives the schema's
- * output. Must be synchronous
+ * output. The fields that it strips are not sent. Must be synchronous
  * @param options.codec - default: MessagePack for plain data. Producer and consumer must use codecs with the same name
  * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Criteria come from
  * peers, so they are untrusted. If it throws, the value does not match, and the first error is logged. Must be
@@ -102,13 +103,13 @@ export function checkRuntime(option: string, runtime: StreamRuntime): StreamRunt
 }
 
 /**
- * Checks a value before it is sent. The producer sends the value itself, because each consumer applies the schema
- * again.
+ * Checks a value, and returns what is sent: the value without the fields that the schema strips.
  *
  * @throws `schema-rejected`
  */
-export function checkValue({ name, kind = "stream", schema }: StreamRuntime, value: unknown): void {
-  if (schema !== undefined) parseWithSchema(schema, value, `a value of ${kind} \`${name}\``);
+export function checkValue({ name, kind = "stream", schema }: StreamRuntime, value: unknown): unknown {
+  if (schema === undefined) return value;
+  return omitStrippedFields(schema, value, parseWithSchema(schema, value, `a value of ${kind} \`${name}\``));
 }
 
 /**

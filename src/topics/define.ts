@@ -19,7 +19,7 @@ export const STREAM_PREFIX = "topic:";
  *
  * @param name - at most 250 bytes
  * @param options.schema - validates a value at the publisher and again at each subscribing node, which receives the
- * schema's output. Must be synchronous
+ * schema's output. The fields that it strips are not sent. Must be synchronous
  * @param options.codec - default: MessagePack for plain data. All nodes must use codecs with the same name
  * @throws `bad-option`
  */

@@ -4,7 +4,7 @@ import { badOption, isError, mosaikError } from "../env/index.ts";
 
 /**
  * A schema from zod, valibot, arktype or any other Standard Schema library. Commands and collections store the schema's
- * output. Streams and services send the original value, including fields that the schema strips, and the receiver gets
+ * output. Streams, topics and services send the input without the fields that the schema strips, and the receiver gets
  * the output.
  */
 // biome-ignore lint/suspicious/noExplicitAny: as in the public API, a schema's input is what its library says

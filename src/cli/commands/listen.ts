@@ -30,7 +30,9 @@ It cannot read a stream that has a custom codec.`,
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
       const [name = ""] = call.arguments;
-      const consumer = network.streams.consume(defineStream<unknown, unknown, unknown>(name), criteria);
+      // Only the producer's `matches` runs, and a producer without one rejects the criteria.
+      const stream = defineStream<unknown, unknown, unknown>(name, { matches: () => true });
+      const consumer = network.streams.consume(stream, criteria);
       try {
         await printValues(consumer, network, { countMax, isTyped: typed }, call);
       } catch (error) {

@@ -57,7 +57,6 @@ export class BenchFanout<In> extends Fanout<In> {
 export function fanoutOf<In>(given: Partial<FanoutOptions & ValueFunctions<In>>): BenchFanout<In> {
   const options: FanoutOptions = {
     limits: { maxQueued: 10, maxQueuedBytes: 1_000, lagging: "wait" },
-    isSelective: given.matches !== undefined,
     drawToken: () => "00".repeat(16),
     nowMs: () => 0,
     onProblem: (cause) => {

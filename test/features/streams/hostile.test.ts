@@ -34,18 +34,6 @@ class Looks {
 const REFUSED_MAX = LIMITS.streamRefusedBeforeRestMax;
 const short = (count: number): number[] => new Array<number>(count).fill(1);
 
-it("a consumer disconnects from a 0.1.0 producer that cannot read its criteria", () =>
-  underSeeds(async (simulation) => {
-    const host = await simulation.addNode("host");
-    const Selective = defineStream<unknown, unknown, unknown>("selective", { matches: () => true });
-    const { link, valuesOf } = await hostileProducer(simulation, Selective.name);
-    const consumer = host.network.streams.consume(Selective, { criteria: new Set([1]) });
-    const released = await link;
-    released.send(STREAM_FRAME.values, valuesOf(1, [1]));
-    equal((await released.closed).code, CLOSE.streamMismatch);
-    equal(consumer.producers.length, 0);
-  }));
-
 it("a producer skips a consumer's optional frames, and disconnects it for any other", () =>
   underSeeds(async (simulation) => {
     const host = await simulation.addNode("host");

@@ -1,0 +1,66 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { it } from "node:test";
+import { z } from "zod";
+import { parseWithSchema, type Schema } from "./standard-schema.ts";
+import { omitStrippedFields } from "./stripped-fields.ts";
+
+const sent = (schema: Schema<unknown>, value: unknown) =>
+  omitStrippedFields(schema, value, parseWithSchema(schema, value, "a value"));
+const Named = z.object({ name: z.string() });
+const ada = { name: "ada", hash: "x9f2" };
+
+it("returns the value itself if the schema strips nothing", () => {
+  const value = { name: "ada", tags: [{ any: 1 }] };
+  equal(sent(Named.loose(), value), value);
+});
+
+it("omits stripped fields at any depth, and changes neither the value nor its other fields", () => {
+  const schema = z.object({ at: z.string().transform(Number), list: z.array(Named), byId: z.map(z.number(), Named) });
+  const value = { at: "1", list: [ada], byId: new Map([[1, ada]]), hash: "x" };
+  deepEqual(sent(schema, value), { at: "1", list: [{ name: "ada" }], byId: new Map([[1, { name: "ada" }]]) });
+  deepEqual([value.hash, ada.hash], ["x", "x9f2"]);
+});
+
+it("keeps only the fields that a transform reads", () => {
+  const renaming = z
+    .object({ user_row: Named, nick_name: z.string().optional(), meta_data: z.any() })
+    .transform((row) => ({ user: row.user_row, nick: row.nick_name, meta: row.meta_data }));
+  const first = { user_row: { name: "ada" }, meta_data: { deep: { any: 1 } } };
+  for (const needed of [first, first, { ...first, nick_name: "a" }])
+    deepEqual(sent(renaming, { ...needed, user_row: ada, hash: "x" }), needed);
+  deepEqual(
+    sent(
+      Named.transform(({ name }) => name),
+      ada,
+    ),
+    { name: "ada" },
+  );
+  const filtering = z.array(Named).transform((all) => all.slice(1));
+  deepEqual(sent(filtering, [ada, ada]), [{ name: "ada" }, { name: "ada" }]);
+});
+
+it("omits them although a default differs in each run", () => {
+  let runs = 0;
+  deepEqual(sent(Named.extend({ id: z.number().default(() => ++runs) }), ada), { name: "ada" });
+});
+
+it("keeps an optional field that ends up in a private one", () => {
+  const schema = z.object({ page: z.string().optional() }).transform((query) => new Headers(query as never));
+  deepEqual(sent(schema, { page: "2" }), { page: "2" });
+});
+
+it("validates a value once more after it has learned what a schema needs, and never once for each key", () => {
+  let runs = 0;
+  const rows = Named.transform(({ name }) => ({ label: name })).refine(() => ++runs);
+  sent(rows, ada);
+  runs = 0;
+  sent(rows, ada);
+  equal(runs, 2);
+  const entries = z
+    .record(z.string(), z.number())
+    .transform(Object.entries)
+    .refine(() => ++runs);
+  const many = Object.fromEntries(Array.from({ length: 5_000 }, (_, at) => [`key${at}`, at]));
+  deepEqual(sent(entries, many), many);
+  ok(runs < 10);
+});

@@ -1,0 +1,95 @@
+import { isDeepStrictEqual } from "node:util";
+import { type Schema, tryValidate } from "./standard-schema.ts";
+import { kindOf } from "./value-kinds.ts";
+
+/** A value with more names than this uses them as data, and trying each one would take quadratic time. */
+const NAMES_MAX = 256;
+/** The names that a schema has needed although its output lacks them, as when a transform renames a field. */
+const NEEDED = new WeakMap<object, ReadonlySet<string>>();
+const NONE: ReadonlySet<string> = new Set();
+
+/**
+ * Removes the fields that a schema strips from its input, at any depth. The result is still an input, because the
+ * receiver applies the schema again, so a field that a transform reads stays.
+ *
+ * @param output - what the schema has returned for `value`
+ * @returns a copy, or `value` itself if nothing is stripped
+ */
+export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value: T, output: unknown): T {
+  if (schema === undefined) return value;
+  const keeping = (names: ReadonlySet<string>): T => omitMissing(value, output, (name) => names.has(name)) as T;
+  const known = NEEDED.get(schema) ?? NONE;
+  const kept = keeping(known);
+  if (Object.is(kept, value)) return value;
+  const givesOutput = (candidate: T): boolean => {
+    const checked = tryValidate(schema, candidate);
+    if (!checked.ok) return false;
+    if (isDeepStrictEqual(checked.value, output)) return true;
+    const again = tryValidate(schema, value);
+    return again.ok && agreesWhereStable(checked.value, output, again.value);
+  };
+  if (givesOutput(kept)) return kept;
+
+  const needed = new Set<string>();
+  omitMissing(value, output, (name) => needed.add(name).has(name));
+  if (needed.size > NAMES_MAX) return value;
+  for (const name of [...needed]) {
+    needed.delete(name);
+    if (!givesOutput(keeping(needed))) needed.add(name);
+  }
+  NEEDED.set(schema, known.size > NAMES_MAX ? needed : new Set([...known, ...needed]));
+  return keeping(needed);
+}
+
+/** Omits the fields that `output` lacks at the same place, unless `keeps` returns true. Copies only what changes. */
+function omitMissing(given: unknown, output: unknown, keeps: (name: string) => boolean): unknown {
+  if (typeof given !== "object" || given === null || given === output) return given;
+  if (hidesContent(output)) return given;
+  const kind = kindOf(given);
+  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, Object(output), keeps);
+  if (kind !== "array" && kind !== "map" && kind !== "set") return given;
+  const items = itemsOf(given);
+  const outputs = kindOf(Object(output)) === kind ? itemsOf(output as object) : [];
+  const isAligned = items.length === outputs.length;
+  const kept = items.map((item, at) => omitMissing(item, isAligned ? outputs[at] : undefined, keeps));
+  if (kept.every((item, at) => Object.is(item, items[at]))) return given;
+  if (kind === "map") return new Map(kept as [unknown, unknown][]);
+  return kind === "set" ? new Set(kept) : kept;
+}
+
+function omitFromRecord(
+  given: Record<string, unknown>,
+  output: Record<string, unknown>,
+  keeps: (name: string) => boolean,
+): object {
+  let copy: Map<string, unknown> | undefined;
+  for (const name of Object.keys(given)) {
+    const item = given[name];
+    const isInOutput = Object.hasOwn(output, name);
+    const isKept = isInOutput || keeps(name);
+    const kept = isKept ? omitMissing(item, isInOutput ? output[name] : undefined, keeps) : undefined;
+    if (isKept && Object.is(kept, item)) continue;
+    copy ??= new Map(Object.entries(given));
+    if (isKept) copy.set(name, kept);
+    else copy.delete(name);
+  }
+  return copy === undefined ? given : Object.fromEntries(copy);
+}
+
+/** An instance with only private fields equals every other one, so no comparison shows what it needs. */
+function hidesContent(output: unknown): boolean {
+  return typeof output === "object" && output !== null && !kindOf(output) && Object.keys(output).length === 0;
+}
+
+function itemsOf(collection: object): readonly unknown[] {
+  return Array.isArray(collection) ? collection : [...(collection as Iterable<unknown>)];
+}
+
+/** Ignores the places where two outputs for one input differ, such as a default that is the time or a random id. */
+function agreesWhereStable(candidate: unknown, first: unknown, second: unknown): boolean {
+  if (isDeepStrictEqual(first, second)) return isDeepStrictEqual(candidate, first);
+  if (typeof first !== "object" || first === null) return true;
+  return Object.entries(first).every(([name, item]) =>
+    agreesWhereStable(Object(candidate)[name], item, Object(second)[name]),
+  );
+}
