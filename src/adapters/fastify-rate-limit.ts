@@ -1,6 +1,7 @@
 import type { CollectionGroup } from "../collections/index.ts";
 import { HitCounters, type HitWindow } from "./hit-counters.ts";
 import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
+import { nameLimit } from "./unnamed-limits.ts";
 
 type Done = (error: Error | null, result?: { current: number; ttl: number }) => void;
 
@@ -30,13 +31,13 @@ const BACKOFF_MS_MAX = 2 ** 42;
 
 /**
  * Creates a store class for `@fastify/rate-limit`: `app.register(rateLimit, { store, max })`. Counts, `ban`,
- * `continueExceeding` and `exponentialBackoff` work across all nodes. Each registration needs a unique `name`. A route
- * with its own limit is counted separately. Limiters from `createRateLimit` or `rateLimit` share their counts if they
- * have the same `max` and `timeWindow`.
+ * `continueExceeding` and `exponentialBackoff` work across all nodes. Each registration, and each route with its own
+ * limit, is counted separately. Limiters from `createRateLimit` or `rateLimit` share their counts if they have
+ * the same `max` and `timeWindow`.
  *
  * Without a quorum, a request fails after `timeoutMs`, unless the plugin's `skipOnError` lets it through.
  *
- * @param options - `name` defaults to `fastify-rate-limit`
+ * @param options - `name` defaults to `fastify-rate-limit` for the group's first limit, and to the settings of any other
  * @throws `bad-option`
  */
 export function fastifyRateLimitStore(
@@ -46,10 +47,14 @@ export function fastifyRateLimitStore(
   settings: object,
 ) => FastifyLimitStorage {
   checkStoreOptions(options, []);
-  const counters = new HitCounters(group, options.name ?? "fastify-rate-limit", options);
+  const named = options.name === undefined ? undefined : new HitCounters(group, options.name, options);
   return class extends FastifyLimitStore {
-    constructor(settings: object) {
-      super(counters, settings);
+    constructor(settings: Settings = {}) {
+      const { timeWindow, max } = settings;
+      super(
+        named ?? new HitCounters(group, nameLimit(group, "fastify-rate-limit", timeWindow, max), options),
+        settings,
+      );
     }
   };
 }

@@ -2,6 +2,7 @@ import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } fr
 import { PendingWrites } from "./pending-writes.ts";
 import { readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
 import { storedKey } from "./stored-key.ts";
+import { restartLimitNumbers } from "./unnamed-limits.ts";
 import { writeUntil } from "./write-with-expiry.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
@@ -9,14 +10,14 @@ export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
 
 /** The counters behind the rate limit stores. Windows end by the wall clock, so an outage does not extend them. */
 export class HitCounters {
+  readonly name: string;
   readonly #group: CollectionGroup;
   readonly #options: StoreOptions;
   readonly #counts: ReplicatedMap<string, number>;
-  readonly #name: string;
 
   constructor(group: CollectionGroup, name: string, options: StoreOptions) {
     this.#group = group;
-    this.#name = name;
+    this.name = name;
     this.#options = { ...options, consistency: options.consistency ?? "weak" };
     this.#counts = group.collection(defineMap<string, number>(name));
   }
@@ -28,6 +29,7 @@ export class HitCounters {
 
   /** The window starts with the first hit, and later hits do not extend it. */
   async hit(key: string, windowMs: number): Promise<HitWindow> {
+    restartLimitNumbers(this.#group);
     const endMs = Date.now() + windowMs;
     const sum = await this.#trackWrite([key], () => this.#addHits(key, 1, endMs));
     // The sum is too low while an excess refund is being undone.
@@ -80,11 +82,11 @@ export class HitCounters {
   }
 
   #trackWrite<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {
-    return PendingWrites.run(this.#group, this.#name, { keys }, send);
+    return PendingWrites.run(this.#group, this.name, { keys }, send);
   }
 
   #earlierWrites(key: string): Promise<unknown> {
-    return Promise.all(PendingWrites.of(this.#group, this.#name)?.before([key]) ?? []);
+    return Promise.all(PendingWrites.of(this.#group, this.name)?.before([key]) ?? []);
   }
 
   #readLocalCount(key: string): HitWindow | undefined {

@@ -40,6 +40,35 @@ describe("a rate limit", () => {
     deepEqual([...first.complaints, ...second.complaints], []);
   });
 
+  it("counts limits without names separately, on both nodes, and continues after a hot reload", async () => {
+    await using pair = await Pair.open();
+    const load = ({ group }: PairNode) => {
+      const app = express();
+      for (const [path, limit] of Object.entries({ api: 100, login: 2, signup: 2 }))
+        app.get(`/${path}`, rateLimit({ windowMs: 900_000, limit, store: rateLimitStore(group) }), (_, to) => to.end());
+      return pair.serve(app);
+    };
+    const [first, second] = [await load(pair.first), await load(pair.second)];
+    const statuses = [];
+    for (const path of ["api", "api", "api", "login", "signup"]) statuses.push(await statusOf(`${first}/${path}`));
+    for (const path of ["login", "login"]) statuses.push(await statusOf(`${second}/${path}`));
+    const reloaded = await load(pair.first);
+    for (const path of ["login", "signup", "signup"]) statuses.push(await statusOf(`${reloaded}/${path}`));
+    deepEqual(statuses, [200, 200, 200, 200, 200, 200, 429, 429, 200, 429]);
+    const underDefaultName = rateLimitStore(pair.first.group, { name: "rate-limit" });
+    equal((await underDefaultName.get("127.0.0.1"))?.totalHits, 3);
+  });
+
+  it("counts registrations of @fastify/rate-limit without names separately", async () => {
+    await using node = await single();
+    const Store = fastifyRateLimitStore(node.group);
+    const stores = [Store, Store, fastifyRateLimitStore(node.group)].map((One) => new One({ timeWindow: 6e4, max: 2 }));
+    const hits = [];
+    for (const store of [...stores, ...stores])
+      hits.push(await new Promise((resolve) => store.incr("ada", (_, counted) => resolve(counted?.current), 6e4, 2)));
+    deepEqual(hits, [1, 1, 1, 2, 2, 2]);
+  });
+
   it("ends its window after the first request, and begins another", async () => {
     await using pair = await Pair.open();
     const url = await pair.serve(service(pair.first, { limit: 1, windowMs: 1_000 }).app);
