@@ -1,4 +1,12 @@
+import { idOfName, UniqueId } from "../../identity/index.ts";
 import type { Output } from "../../terminal/index.ts";
+
+export interface KnownGroups {
+  readonly network: string;
+  /** A report has the id of a group, whose name may be hidden, and a listing has its name. */
+  readonly groups: readonly { readonly id?: string; readonly name?: string | undefined }[];
+  readonly unjoinedStores?: readonly string[] | undefined;
+}
 
 /** The groups that `--except` names. An unknown one is only a warning, because the service may join it later. */
 export class ExceptedGroups {
@@ -11,20 +19,15 @@ export class ExceptedGroups {
     this.#output = output;
   }
 
-  /**
-   * Warns of unknown names, the first time that `listJoined` finds any group.
-   *
-   * @param keyOf - converts a name to the form in that list
-   */
-  async checkOnce(
-    listJoined: () => Promise<readonly string[]>,
-    keyOf: (name: string) => string = (name) => name,
-  ): Promise<void> {
+  /** Warns of unknown names, the first time that `list` finds any open group. */
+  async checkOnce(list: () => Promise<KnownGroups>): Promise<void> {
     if (this.#isChecked || this.names.length === 0) return;
-    const joined = await listJoined();
-    if (joined.length === 0) return;
+    const { network, groups, unjoinedStores = [] } = await list();
+    if (groups.length === 0) return;
     this.#isChecked = true;
-    for (const name of this.names.filter((one) => !joined.includes(keyOf(one))))
+    const idOf = (name: string): string => idOfName(UniqueId.from(network), name);
+    const known = new Set([...groups.map(({ id, name = "" }) => id ?? idOf(name)), ...unjoinedStores]);
+    for (const name of this.names.filter((one) => !known.has(idOf(one))))
       this.#output.note(`mosaik: \`--except\` names \`${name}\`, but the node has no such group: check its spelling`);
   }
 }

@@ -2,6 +2,8 @@ import type { BackupListing, BackupSummary, DeliveryMarks, OutboxRequest } from 
 
 /** The node that `mosaik backup` talks to. It reads one group at a time, but calls `controlOutbox` during a read. */
 export interface BackupSource {
+  /** The groups that the node has closed after it was chosen, and before it could list them. */
+  readonly closedGroups?: readonly string[];
   /** Names the node for an operator. */
   readonly host?: string;
   list(): Promise<BackupListing>;

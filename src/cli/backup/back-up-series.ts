@@ -1,7 +1,7 @@
 /** `mosaik backup --all` to a series, once or with `--every`. */
 import { promises as files } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { BackupSource, SeriesPoint } from "../../backup/index.ts";
+import type { BackupSource, OmittedGroups, SeriesPoint } from "../../backup/index.ts";
 import { beforeOption, DAY_MS, isBucket, openDestination, reportStored, SeriesWriter } from "../../backup/index.ts";
 import { realEnv } from "../../env/index.ts";
 import { realFileSystem } from "../../storage/file/index.ts";
@@ -19,6 +19,7 @@ export interface SeriesArguments {
   readonly every: string | undefined;
   readonly keepDays: string | undefined;
   readonly except: readonly string[];
+  readonly omitted: OmittedGroups;
 }
 
 /**
@@ -27,7 +28,7 @@ export interface SeriesArguments {
  */
 export async function backUpSeries(
   call: Call,
-  { path, every, keepDays: days, except }: SeriesArguments,
+  { path, every, keepDays: days, except, omitted }: SeriesArguments,
   withSource: (work: (source: BackupSource) => Promise<void>) => Promise<void>,
 ): Promise<number> {
   const { output, settings } = call;
@@ -39,6 +40,7 @@ export async function backUpSeries(
   let mayCreateFolder = !isBucket(path);
   const writer = new SeriesWriter({ destination, except, keepDays, intervalMs, output, nowMs: Date.now });
   let missing: readonly string[] = [];
+  let stored: Parameters<typeof reportStored>[2] = [];
   const round = async (isLast: boolean): Promise<void> => {
     await withSource(async (source) => {
       if (mayCreateFolder) {
@@ -53,7 +55,7 @@ export async function backUpSeries(
       const { point, groups, hasConflict } = await writer.addPoint(source);
       missing = point?.missing ?? missing;
       if (point !== undefined) printPoint(call, point, place);
-      const stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
+      stored = groups.map(({ entry, entriesLeftOut }) => ({ name: entry.name, entriesLeftOut }));
       await reportStored(call, source, stored, hasConflict);
     });
     if (isLast) return;
@@ -64,7 +66,7 @@ export async function backUpSeries(
   };
   if (intervalMs !== undefined) return runRounds(call, { env: realEnv(), intervalMs }, round);
   await round(false);
-  return EXIT.done;
+  return omitted.exitCode(stored);
 }
 
 /**

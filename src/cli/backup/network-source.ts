@@ -1,4 +1,4 @@
-import type { BackupSource, ExceptedGroups } from "../../backup/index.ts";
+import type { BackupSource, ExceptedGroups, KnownGroups } from "../../backup/index.ts";
 import { ignoreClosed, warnOfClosedGroups } from "../../backup/index.ts";
 import { LIMITS, realEnv } from "../../env/index.ts";
 import type { BackupNode, ReadError } from "../../inspection/index.ts";
@@ -29,16 +29,20 @@ export async function withNetworkSource<T>(
   let node: BackupNode | undefined;
   try {
     const timeoutMs = settings.hasTimeout ? settings.timeoutMs : LIMITS.operatorIdleMs;
-    const listJoined = async (): Promise<readonly string[]> =>
-      (await survey.surveyor.poll()).reports.flatMap(({ groups }) => groups.map(({ id }) => id));
+    const listKnown = async (): Promise<KnownGroups> => ({
+      network: settings.requireNetwork(),
+      groups: (await survey.surveyor.poll()).reports.flatMap(({ groups }) => groups),
+      unjoinedStores: node?.backup.unjoinedStores,
+    });
     const choose = async (): Promise<BackupNode> => {
-      await except?.checkOnce(listJoined, survey.groupId);
-      return survey.backup(
-        group,
-        settings.readGroupSecrets(),
-        { timeoutMs, signal: signals.asked },
-        except?.names ?? [],
-      );
+      const limits = { timeoutMs, signal: signals.asked };
+      try {
+        node = await survey.backup(group, settings.readGroupSecrets(), limits, except?.names ?? []);
+        return node;
+      } finally {
+        // A misspelled name may be why no node was found.
+        if (!signals.asked.aborted) await except?.checkOnce(listKnown);
+      }
     };
     node = await (settings.hasTimeout ? choose() : waitForAnyNode(choose, timeoutMs));
     const { backup, otherGroups, closedGroups } = node;
@@ -47,6 +51,7 @@ export async function withNetworkSource<T>(
       output.note(`mosaik: other nodes have groups that need a separate backup: ${otherGroups.join(", ")}`);
     return await work({
       host: node.name,
+      closedGroups,
       list: async () => ({
         network: settings.requireNetwork(),
         groups: backup.groups,

@@ -6,11 +6,11 @@ import {
   ExceptedGroups,
   followLinks,
   isUrl,
+  OmittedGroups,
   quoted,
   reportComplete,
   reportStored,
   rotate,
-  UnjoinedWarning,
   type WrittenBytes,
   warnOfMissingWrites,
   writeAll,
@@ -51,7 +51,7 @@ export async function runBackup(call: BackupCall): Promise<number> {
   const withSource = async <T>(work: (source: BackupSource) => Promise<T>): Promise<T> => {
     if (call.settings.prefersDataDir) {
       const source = localSource(call);
-      await excepted.checkOnce(async () => (await source.list()).groups.map(({ name }) => name));
+      await excepted.checkOnce(() => source.list());
       return work(source);
     }
     if (call.settings.bootstrap === undefined) throw wrongUsage(NO_NODE);
@@ -59,18 +59,18 @@ export async function runBackup(call: BackupCall): Promise<number> {
   };
   if (!all) return withSource(planOne(call));
   const path = destinationOf(call);
-  const unjoined = new UnjoinedWarning(excepted.names, call.output);
+  const omitted = new OmittedGroups(excepted.names, call.output);
   let isChecked = false;
   // The check may need the bucket, so it is part of a round, which `--every` retries.
   const withCheck: typeof withSource = async (work) => {
     if (!isChecked) await checkDestination(call, path);
     isChecked = true;
-    return withSource((source) => work(unjoined.watch(source)));
+    return withSource((source) => work(omitted.watch(source)));
   };
-  if ((every ?? keepDays) === undefined && !isUrl(path)) return withCheck(planAll(call, keep, except));
+  if ((every ?? keepDays) === undefined && !isUrl(path)) return withCheck(planAll(call, keep, except, omitted));
   if (keep !== undefined)
     throw wrongUsage("`--keep` cannot be used with a bucket, `--every` or `--keep-days`: use only `--keep-days N`");
-  return backUpSeries(call, { path, every, keepDays, except: excepted.names }, withCheck);
+  return backUpSeries(call, { path, every, keepDays, except: excepted.names, omitted }, withCheck);
 }
 
 /**
@@ -115,7 +115,12 @@ function destinationOf(call: Call): string {
   return path;
 }
 
-function planAll(call: Call, keep: string | undefined, except: readonly string[]): PlannedBackup {
+function planAll(
+  call: Call,
+  keep: string | undefined,
+  except: readonly string[],
+  omitted: OmittedGroups,
+): PlannedBackup {
   const { output } = call;
   const path = destinationOf(call);
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep)) throw wrongUsage("`--keep` must be a whole number, at least 1");
@@ -139,7 +144,7 @@ function planAll(call: Call, keep: string | undefined, except: readonly string[]
     const lines = written.groups.map(({ name, position, bytes }) => `${name} at position ${position}, ${bytes} bytes`);
     output.print(written, [...lines, `saved in ${written.folder}`].join("\n"));
     await reportStored(call, source, written.groups);
-    return EXIT.done;
+    return omitted.exitCode(written.groups);
   };
 }
 
