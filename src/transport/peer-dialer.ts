@@ -105,12 +105,16 @@ export class PeerDialer {
     }
   }
 
-  /** Closes the connection after the TLS handshake. The address is tried first from now on. */
+  /**
+   * Closes the connection after the TLS handshake. The address is tried first from now on. A failure forgets no address,
+   * because trials run during outages.
+   */
   async probeDirectly(id: PeerId, addresses: readonly Address[], protocol: Protocol): Promise<boolean> {
     const probe = (signal: AbortSignal, onAnswer: () => void): Promise<Connection> =>
       this.#raceAddresses({ id, addresses }, signal, async (address, either) => {
         this.#rejectOwnAddress(address);
-        const connection = await this.#dialTransport(id, address, protocol, { signal: either, onAnswer });
+        const peer = { id, addresses: [address] };
+        const connection = await this.#options.transport.dial(peer, protocol, { signal: either, onAnswer });
         this.#recordReachedAddress(id, address);
         return connection;
       });
