@@ -30,13 +30,16 @@ const CALL_BYTES = 1_024;
 const RECHECK_MS = 20;
 /** How long a release waits for the writes under its lock. That outlasts the place of a dead process in the line. */
 const RELEASE_MS = 5_000;
-/** Stands for the writes of a remote session. It has no keys, because the client keeps them in order. */
-const REMOTE: OrderedRequest = { operations: [], remoteRequest: {} };
 
 /** A wait ends at `lastUs` on the monotonic clock, or when `signal` aborts. */
 export interface WaitLimit {
   readonly lastUs: number;
   readonly signal: AbortSignal | undefined;
+}
+
+/** The writes of one request of a remote session. */
+export interface RemoteWrites extends Pick<OrderedRequest, "operations"> {
+  readonly bytes: number;
 }
 
 export interface WriteQueueOptions extends RoomChecks {
@@ -97,11 +100,13 @@ export class WaitingWrites {
   #bytes = 0;
   #isScheduled = false;
   #recheck: Timer | undefined;
+  #isFlushing = false;
   #isClosed = false;
 
   constructor(options: WriteQueueOptions) {
     this.#options = options;
-    this.#ready = new ReadyWrites(options, (call) => this.#earlierBlocker(call) !== undefined);
+    const room = { hasRoom: options.hasRoom, isBacklogged: () => !this.#isFlushing && options.isBacklogged() };
+    this.#ready = new ReadyWrites(room, (call) => this.#earlierBlocker(call) !== undefined);
   }
 
   get isEmpty(): boolean {
@@ -193,9 +198,13 @@ export class WaitingWrites {
     });
   }
 
-  /** Like `wait`, for a remote session's writes, which wait only for room. The gateway limits their memory. */
-  waitForRoom<T>(number: number, bytes: number, limit: WaitLimit, send: () => Promise<T>): Promise<T> {
-    this.#track(number, REMOTE, keysOf(REMOTE)).bytes = bytes;
+  /**
+   * Like `wait`, for a remote session's writes. They wait for room and for this process's earlier writes to their keys,
+   * but no call waits for them. The gateway limits their memory.
+   */
+  waitForRoom<T>(number: number, writes: RemoteWrites, limit: WaitLimit, send: () => Promise<T>): Promise<T> {
+    const request = { operations: writes.operations, remoteRequest: writes };
+    this.#track(number, request, keysOf(request)).bytes = writes.bytes;
     return this.wait(number, limit, send).finally(() => this.end(number));
   }
 
@@ -256,13 +265,20 @@ export class WaitingWrites {
    * sent again
    */
   beforeRelease(heldAfter: number, isContended: boolean): Promise<unknown> | undefined {
-    const calls = [...this.#calls.values()].filter(({ number, request }) => number > heldAfter && request !== REMOTE);
+    const calls = [...this.#calls.values()].filter(
+      ({ number, request }) => number > heldAfter && !request.remoteRequest,
+    );
     const isFinal = ({ isSent, canConflict }: Call): boolean => isSent && !canConflict && !isContended;
     return calls.every(isFinal) ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }
 
-  /** Gives the waiting calls a second to finish, and then fails them. Undefined if none waits. */
+  /**
+   * Gives the waiting calls a second to finish, and then fails them. They no longer leave the link free for renewals,
+   * because the leases are about to end. Undefined if none waits.
+   */
   flush(): Promise<void> | undefined {
+    this.#isFlushing = true;
+    this.#schedule();
     const calls = [...this.#calls.values()];
     if (calls.every(({ isSent }) => isSent)) return undefined;
     return this.#whenEnded(calls, SHUTDOWN.release.writesMs).then(() => this.close());

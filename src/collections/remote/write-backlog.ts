@@ -38,7 +38,7 @@ export class WriteBacklog {
   }
 
   /** @throws `overloaded`, without calling `send` */
-  async whenRoom<T>(caller: Caller, bytes: number, send: () => Promise<T>): Promise<T> {
+  async whenRoom<T>(caller: Caller, bytes: number, steps: readonly WriteStep[], send: () => Promise<T>): Promise<T> {
     const { member, nowMs, timeMs } = this.#host;
     if (!member.lacksRoom) return send();
     const leftMs = caller.endMs - nowMs;
@@ -47,9 +47,10 @@ export class WriteBacklog {
       caller.notAfterMs - timeMs - DELIVERY_MS,
     );
     const limit = { lastUs: (nowMs + waitMs) * 1_000, signal: caller.interruption() };
+    const operations = steps.filter(waitsForRoom).flatMap(({ request }) => request.operations);
     let isSent = false;
     try {
-      return await member.waitForRoom(bytes, limit, () => {
+      return await member.waitForRoom({ bytes, operations }, limit, () => {
         isSent = true;
         return send();
       });

@@ -255,6 +255,21 @@ inBranch("a request without a session keeps its order behind the member's write 
   equal(shop.branch.collection(Photos).get(30), "remote");
 });
 
+inBranch(
+  "a client's write follows its member's earlier write to that key, and holds up no other client",
+  async (shop) => {
+    const { sim, head, connect } = shop;
+    const filled = fillLink(shop);
+    const corrected = connect().collection(Photos).set(124, "corrected");
+    await sim.sleep(100);
+    const unrelated = connect().collection(Photos).set(-1, "unrelated");
+    await sim.sleep(3_000);
+    equal(head.collection(Photos).get(-1), "unrelated");
+    await Promise.all([filled, corrected, unrelated]);
+    ok(head.collection(Photos).get(124) === "corrected", "the import has replaced the later write");
+  },
+);
+
 /** Puts the observer 32 seconds behind, and resolves with the last position. */
 async function importAtHead({ head }: Branch): Promise<number> {
   let position = 0;
