@@ -60,10 +60,14 @@ export abstract class QueueTask implements HostedTask {
   #grace: { readonly stamp: unknown; readonly endsMs: number } | undefined;
   readonly #turn = new TurnYield();
 
-  constructor(host: QueueTaskHost, queue: string) {
+  constructor(
+    host: QueueTaskHost,
+    queue: string,
+    warnings = new Warnings(host.options.env.clock, host.options.logger),
+  ) {
     this.host = host;
     this.queue = queue;
-    this.warnings = new Warnings(host.options.env.clock, host.options.logger);
+    this.warnings = warnings;
     this.closed = this.#closed.promise;
   }
 
