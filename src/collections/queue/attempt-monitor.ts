@@ -1,8 +1,12 @@
 import type { Clock, Logger } from "../../env/index.ts";
 import { isReportQueue } from "../outbox/report-name.ts";
 import type { CollectionsState, EndedAttempt } from "../state/index.ts";
-import { FAILING } from "./queue-problems.ts";
 
+/** A queue is failing after this many failed attempts over this time, without a success. */
+const FAILING = { attempts: 5, afterMs: 300_000 } as const;
+/** Or after this many jobs have run out of attempts, because waiting longer would only lose more. */
+const LOSING = { jobs: 3, afterMs: 60_000 } as const;
+const REASONS_MAX = 8;
 /** The most jobs of lost workers that are named per second. Last attempts have a separate allowance. */
 const NAMED_MAX = 100;
 
@@ -15,6 +19,9 @@ interface Streak {
   count: number;
   /** The latest attempt that failed with attempts left. */
   retried?: EndedAttempt;
+  /** The jobs that have run out of attempts. */
+  exhausted?: { readonly firstMs: number; readonly spanMs: number; readonly count: number };
+  readonly reasons: Set<string>;
 }
 
 /**
@@ -41,41 +48,46 @@ export class AttemptMonitor {
   /**
    * Called once per second while the member is online.
    *
-   * @returns the names of the failing queues
+   * @returns the failing queues, each with the reasons of its failures
    */
-  check(state: CollectionsState): readonly string[] {
+  check(state: CollectionsState): ReadonlyMap<string, ReadonlySet<string>> {
     // A snapshot has replaced the state, and may have skipped a success.
     if (state.attemptObserver !== this.#observer) this.#streaks.clear();
     state.attemptObserver = this.#observer;
     this.#logUnnamed();
     const nowMs = this.#clock.monotonicMs();
-    const failing: string[] = [];
+    const failing = new Map<string, ReadonlySet<string>>();
     for (const [name, streak] of this.#streaks) {
-      const { firstMs, lastMs, count, retried } = streak;
+      const { lastMs, retried, reasons } = streak;
       const queue = state.queues.get(name);
       const job = retried && queue?.entries.get(retried.id);
       // One crash fails all of a worker's jobs, so the backoff after it is no sign that attempts keep failing.
       if (job?.state === "delayed" && retried?.result !== "lost") streak.failingUntilMs = nowMs;
       const isOver = job?.hasEnded !== false && nowMs - lastMs >= FAILING.afterMs;
       if (queue?.isPaused === true || isOver) this.#streaks.delete(name);
-      else if (count >= FAILING.attempts && streak.failingUntilMs - firstMs >= FAILING.afterMs) failing.push(name);
+      else if (keepsFailing(streak)) failing.set(name, reasons);
     }
     return failing;
   }
 
   #onEnded(attempt: EndedAttempt): void {
-    const { queue, result, isLast } = attempt;
+    const { queue, result, isLast, reason = "error" } = attempt;
     if (result === "done") return void this.#streaks.delete(queue);
     if (result === "lost") this.#logLoss(attempt);
-    // A `Rejection` is the handler's answer, and `on-end-failed` covers the reports.
-    if (result === "rejected" || isReportQueue(queue)) return;
+    // A `Rejection` is the handler's answer, unlike a result that cannot be stored. `on-end-failed` covers the reports.
+    if ((result === "rejected" && reason !== "error") || isReportQueue(queue)) return;
     const nowMs = this.#clock.monotonicMs();
-    const streak = this.#streaks.get(queue) ?? { firstMs: nowMs, lastMs: nowMs, failingUntilMs: nowMs, count: 0 };
+    const streak = this.#streaks.get(queue) ?? newStreak(nowMs);
     this.#streaks.set(queue, streak);
     streak.lastMs = nowMs;
     streak.failingUntilMs = nowMs;
     streak.count++;
+    if (streak.reasons.size < REASONS_MAX) streak.reasons.add(reason);
     if (!isLast) streak.retried = attempt;
+    else if (result !== "lost") {
+      const { firstMs = nowMs, count = 0 } = streak.exhausted ?? {};
+      streak.exhausted = { firstMs, spanMs: nowMs - firstMs, count: count + 1 };
+    }
   }
 
   /** Not throttled like a worker's warnings, because any of the worker's jobs may be the one that killed it. */
@@ -91,4 +103,13 @@ export class AttemptMonitor {
     this.#lost = { retried: 0, last: 0 };
     if (notLogged > 0) this.#logger.warn({ group: this.#group, notLogged }, "more jobs have lost their worker");
   }
+}
+
+function newStreak(nowMs: number): Streak {
+  return { firstMs: nowMs, lastMs: nowMs, failingUntilMs: nowMs, count: 0, reasons: new Set() };
+}
+
+function keepsFailing({ firstMs, failingUntilMs, count, exhausted }: Streak): boolean {
+  if (exhausted !== undefined && exhausted.count >= LOSING.jobs && exhausted.spanMs >= LOSING.afterMs) return true;
+  return count >= FAILING.attempts && failingUntilMs - firstMs >= FAILING.afterMs;
 }

@@ -1,4 +1,5 @@
 import { DEPLOY_QUIET_MS, type ProblemReporter } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
 import type { AbandonedSchedules } from "./abandoned-schedules.ts";
@@ -25,14 +26,15 @@ const FULL = { from: 0.8, until: 0.7 } as const;
 const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
 /** Failed jobs that use less than this share of the limit are not reported, because deleting them would hardly help. */
 const FAILED_SHARE_MIN = 1 / 32;
-/** A queue is failing after this many failed attempts, and this long, without a success. */
-export const FAILING = { attempts: 5, afterMs: 300_000 } as const;
+/** The most workers or schedules that a message names. */
+const NAMED_MAX = 3;
 /** The most problems of one code in one group, so that they leave room for the node's others. */
 const REPORTED_MAX = 16;
 
 export interface QueueProblemsOptions {
   readonly group: string;
   readonly problems: ProblemReporter;
+  readonly describe: (peer: PeerId) => string;
   /** The `maxBytes` of the queues, as this process has defined them. */
   readonly limits: ReadonlyMap<string, number>;
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
@@ -75,10 +77,10 @@ export class QueueProblems {
     const { problems, attempts, stalls } = this.#options;
     const failing = attempts.check(state);
     const stalled = stalls.check(state);
-    for (const name of failing) stalled.delete(name);
+    for (const name of failing.keys()) stalled.delete(name);
     if (state.queues.size === 0) return this.stop();
-    for (const [name, text] of this.#replace("queue-failing", this.#failingQueues(failing)))
-      problems.begin("queue-failing", name, text);
+    for (const [name, text] of this.#replace("queue-failing", this.#failingQueues(state, failing)))
+      problems.begin("queue-failing", name, text, { isLoggedOnce: true });
     for (const [name, text] of this.#replace("queue-stalled", stalled)) problems.begin("queue-stalled", name, text);
     for (const [name, text] of this.#replace("failed-jobs", this.#failedJobs(state)))
       problems.begin("failed-jobs", name, text);
@@ -125,19 +127,25 @@ export class QueueProblems {
       if (!fillsGroup && !(bytesMax > 0 && isCrowding(failedBytes, bytesMax - backlogBytes, bytesMax))) continue;
       const text = `failed jobs are piling up in queue \`${name}\` of group \`${group}\`, and \`add\` fails once they fill the ${fillsGroup ? "group" : "queue"}`;
       const jobs = `${shellWord(`${group}/${name}`)} --failed`;
-      const retry = `mosaik jobs retry ${jobs} --reason error --reason timeout --reason worker-lost --reason group-full`;
       const drop = `If you will not retry them, run \`mosaik jobs delete ${jobs}\`, or set \`keepFailedCount\``;
-      messages.set(name, `${text}: retry those that no \`Rejection\` has ended with \`${retry}\`. ${drop}`);
+      messages.set(name, `${text}: fix the cause, and run \`mosaik jobs retry ${jobs}\`. ${drop}`);
     }
     return messages;
   }
 
-  #failingQueues(names: readonly string[]): Map<string, string> {
-    const messageOf = (name: string): string => {
-      const text = `attempts keep failing in queue \`${name}\` of group \`${this.#options.group}\`, and none has succeeded for ${FAILING.afterMs / 60_000} minutes or more`;
-      return `${text}: find the error in the workers' logs, and pause the queue while you fix it`;
-    };
-    return new Map(names.map((name) => [name, messageOf(name)]));
+  #failingQueues({ queues }: CollectionsState, failing: ReadonlyMap<string, ReadonlySet<string>>): Map<string, string> {
+    const { group, describe } = this.#options;
+    const messages = new Map<string, string>();
+    for (const [name, reasons] of [...failing].slice(0, REPORTED_MAX)) {
+      const workers = queues.get(name)?.indexes.workers.leading(() => true) ?? [];
+      const peers = [...new Set(workers.map(({ enlistment }) => enlistment.peer))];
+      const where = peers.length === 0 ? "" : `, whose workers run on ${listOf(peers.map(describe).sort())}`;
+      const why = [...reasons].sort().map((reason) => `\`${reason}\``);
+      const text = `all attempts fail, with the reason ${why.join(" or ")}, in queue \`${name}\` of group \`${group}\`${where}`;
+      const list = `mosaik jobs list ${shellWord(`${group}/${name}`)}`;
+      messages.set(name, `${text}: find the errors with \`${list}\`, and pause the queue while you fix them`);
+    }
+    return messages;
   }
 
   #fullQueues({ queues }: CollectionsState): Map<string, string> {
@@ -162,7 +170,7 @@ export class QueueProblems {
       const others = count === 1 ? "" : ` and ${count - 1} more`;
       const text = `no member runs the schedule \`${id}\`${others} in queue \`${queue}\` of group \`${group}\`, so no jobs are added`;
       const remove = `mosaik jobs unschedule ${shellWord(`${group}/${queue}`)} ${shellWord(id)}`;
-      messages.set(queue, `${text}: call \`schedule\` at every start. Only if it is obsolete, run \`${remove}\``);
+      messages.set(queue, `${text}: call \`schedule\` at every start. If it is obsolete, run \`${remove}\``);
     }
     return messages;
   }
@@ -183,6 +191,11 @@ export class QueueProblems {
 }
 
 const NONE: ReadonlyMap<string, string> = new Map();
+
+function listOf(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return `${names.slice(0, NAMED_MAX).join(", ")}${more}`;
+}
 
 function shellWord(text: string): string {
   return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

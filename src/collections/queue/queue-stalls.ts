@@ -5,12 +5,12 @@ import { type CollectionsState, LockCollection } from "../state/index.ts";
 import { type QueueCollection, startsAllowed, type WorkerRecord } from "../state/queue/index.ts";
 import { oldestAttemptOf } from "./queue-stats.ts";
 
-/** How long a queue must stand still, run no job, or have a worker that waits for a lock. */
+/** How long a queue must be stalled, run no job, or have a worker that waits for a lock. */
 const STALL_MS = 180_000;
 /** A longer gap between two checks counts as this, because the member was offline or frozen, and could not watch. */
 const STEP_MS_MAX = 2_000;
 
-/** A call that has waited for a lock for `STALL_MS` or more. */
+/** A call that has waited for a lock for `STALL_MS` or more, and not as a standby. */
 export interface LockWait {
   readonly collection: string;
   readonly waiter: PeerId;
@@ -22,7 +22,7 @@ export interface LockWait {
 }
 
 interface Stall {
-  /** The queue's `movedAt`, which stays the same while it stands still. */
+  /** The queue's `movedAt`, which stays the same while it is stalled. */
   readonly movedAt: number;
   lengthMs: number;
   /** For how long no job has been running. */
@@ -41,11 +41,11 @@ export interface QueueStallsOptions {
 }
 
 /**
- * Finds the queues of one group that stand still: jobs could start and workers exist, but no attempt ends or saves
+ * Finds the stalled queues of one group: jobs could start and workers exist, but no attempt ends or saves
  * progress. A job may take hours, so that is a problem only if no job runs, or if a worker's node waits for a lock.
  *
- * A wait counts only if it started after the worker took the job. A standby process may wait for a lock for weeks, and
- * that holds up no handler.
+ * A standby process may wait for a lock for weeks, and that holds up no handler. So a wait counts only if it started
+ * after the worker took the job, and its process holds that lock or waits for it twice, as a standby never does.
  *
  * For example, a request handler leaks a lock, and both handlers of a worker then wait for it. After three minutes, the
  * problem names the worker's node and the lock's holder.
@@ -59,7 +59,7 @@ export class QueueStalls {
     this.#options = options;
   }
 
-  /** For how long the queue has stood still. Undefined until that is `STALL_MS`. */
+  /** For how long the queue has been stalled. Undefined until that is `STALL_MS`. */
   lengthMsOf(queue: string): number | undefined {
     const { lengthMs = 0 } = this.#stalls.get(queue) ?? {};
     return lengthMs < STALL_MS ? undefined : Math.floor(lengthMs);
@@ -84,7 +84,7 @@ export class QueueStalls {
         this.#lockText(queue, workers, waits) ??
         this.#foreignLockText(queue) ??
         (idleMs < STALL_MS ? undefined : this.#idleText(workers[0] as WorkerRecord));
-      const text = `queue \`${name}\` of group \`${this.#options.group}\` has stood still for ${STALL_MS / 60_000} minutes or more`;
+      const text = `queue \`${name}\` of group \`${this.#options.group}\` has been stalled for ${STALL_MS / 60_000} minutes or more`;
       if (cause !== undefined) messages.set(name, `${text}, and ${cause}`);
     }
     return messages;
@@ -144,10 +144,14 @@ export function longLockWaits(state: CollectionsState, timeMs: number): readonly
   for (const locks of state.lockWaiters === 0 ? [] : state.all) {
     if (!(locks instanceof LockCollection)) continue;
     for (const { holders, waiters } of locks.all) {
-      for (const { peer, askedAt, askedMs = timeMs } of waiters.values()) {
+      if (waiters.size === 0) continue;
+      const calls = new Map<number, number>();
+      for (const { client } of [...holders.values(), ...waiters.values()])
+        calls.set(client, (calls.get(client) ?? 0) + 1);
+      for (const { client, peer, askedAt, askedMs = timeMs } of waiters.values()) {
         const [holder] = holders.values();
         const waitedMs = timeMs - askedMs;
-        if (askedAt === undefined || holder === undefined || waitedMs < STALL_MS) continue;
+        if (askedAt === undefined || holder === undefined || waitedMs < STALL_MS || calls.get(client) === 1) continue;
         waits.push({ collection: locks.name, waiter: peer, holder: holder.peer, position: askedAt, waitedMs });
       }
     }

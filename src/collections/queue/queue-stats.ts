@@ -33,7 +33,7 @@ export function queueNumbers(group: CollectionsState, name: string, wallMs: numb
   };
 }
 
-/** For how long a queue has stood still. Undefined if it has not. */
+/** For how long a queue has been stalled. Undefined if it is not. */
 export type StalledMsOf = (queue: string) => number | undefined;
 
 /** A running attempt. `id` is that of its job. */
@@ -64,7 +64,7 @@ export function lacksWorker(state: CollectionsState, queue: QueueCollection): bo
 export interface QueueStats extends QueueNumbers {
   /** How this node's attempts have ended. */
   readonly attempts: Readonly<{ done: number; failed: number }>;
-  /** For how long it has stood still, or 0. */
+  /** For how long it has been stalled, or 0. */
   readonly stalledMs: number;
   /** The age of its oldest running attempt, or 0. */
   readonly oldestRunningMs: number;

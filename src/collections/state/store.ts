@@ -39,6 +39,8 @@ export interface EndedAttempt {
   /** `lost`: the worker's lease has expired. */
   readonly result: "done" | "failed" | "rejected" | "lost";
   readonly isLast: boolean;
+  /** The reason of its failure. */
+  readonly reason?: string;
 }
 
 /** Why the group rejected a command. A rejected command has no effect. */

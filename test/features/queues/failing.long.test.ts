@@ -1,8 +1,9 @@
 // The members of a group report a queue whose attempts all fail.
-import { deepEqual } from "node:assert/strict";
+import { deepEqual, doesNotMatch, match } from "node:assert/strict";
 import { defineQueue, Rejection } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
+import { startShop, statusCommand } from "../inspection/status-kit.ts";
 import { Held, LEASE, observer, times, voter } from "./setup.ts";
 
 const SEEDS = [1];
@@ -28,7 +29,12 @@ for (const ending of ["a success", "a pause", "deleting its jobs"] as const) {
       for (let count = 0; count < 5; count++) await queue.add("v", { ...RETRIES, backoffMs });
       await nodes.sleep(290_000);
       deepEqual(warningsAbout(nodes, "queue-failing"), []);
-      await expectProblem(nodes, "ada", "queue-failing", /^(?!.*4242).*queue `charges` of group `shop`.*workers' logs/);
+      await expectProblem(
+        nodes,
+        "ada",
+        "queue-failing",
+        /^(?!.*4242).*queue `charges` of group `shop`.*pause the queue/,
+      );
       if (ending === "a success") isDown = false;
       else await (ending === "a pause" ? queue.pause() : queue.clear());
       await expectResolved(nodes, "ada", "queue-failing", 35_000);
@@ -36,6 +42,50 @@ for (const ending of ["a success", "a pause", "deleting its jobs"] as const) {
     SEEDS,
   );
 }
+
+scenario(
+  "a queue whose jobs all fail permanently is reported once within two minutes, with its workers and reasons",
+  async (nodes) => {
+    const { ada, bob } = await startShop(nodes);
+    const [first, second] = [ada, bob].map(({ network }) =>
+      network.collections.join("shop", { expect: 3 }).collection(Charges),
+    );
+    let isDown = true;
+    for (const queue of [first, second])
+      queue?.work(({ value }) => (!isDown ? undefined : value === "slow" ? nodes.sleep(2_000) : fail()), {
+        attemptTimeoutMs: 1_000,
+      });
+    for (const value of ["card 4242", "slow", "card 4242", "slow", "card 4242"]) {
+      await first?.add(value);
+      await nodes.sleep(20_000);
+    }
+    const { json } = await statusCommand(nodes)();
+    deepEqual(
+      [json.verdict, json.problems.map(({ code, level }) => `${code} ${level}`)],
+      ["well", ["queue-failing advisory"]],
+    );
+    match(
+      json.problems[0]?.message ?? "",
+      /`error` or `timeout`, in queue `charges` .* run on `ada` at \S+ `bob` at .*`mosaik jobs list shop\/charges`/,
+    );
+    doesNotMatch(JSON.stringify(json), /4242/);
+    isDown = false;
+    await first?.add("v");
+    await expectResolved(nodes, "cyd", "queue-failing", 2_000);
+  },
+  SEEDS,
+);
+
+scenario(
+  "results that cannot be stored are failures, although their jobs are not retried",
+  async (nodes) => {
+    const queue = (await voter(nodes, "ada")).collection(defineQueue<string, string>("reports"));
+    queue.work(() => "x".repeat(100_000));
+    for (let left = 4; left > 0; left--) await Promise.all([queue.add("v"), nodes.sleep(25_000)]);
+    await expectProblem(nodes, "ada", "queue-failing", /the reason `error`, in queue `reports`/);
+  },
+  SEEDS,
+);
 
 scenario(
   "rejections, a burst of failures that is over, and a bad job among good ones are not reported",

@@ -1,4 +1,4 @@
-// A queue that stands still is shown, and is a problem unless a long job explains it.
+// A stalled queue is shown, and is a problem unless a long job explains it.
 import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { defineLocks, defineQueue } from "../../../src/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
@@ -9,7 +9,7 @@ import { Held, observer, times, voter } from "./setup.ts";
 const SEEDS = [1];
 const Tickets = defineQueue<string>("tickets");
 const Seating = defineLocks("seating");
-/** Longer than a queue may stand still. */
+/** Longer than a queue may be stalled. */
 const LONG_MS = 200_000;
 
 const stallWarnings = (nodes: Nodes) =>
@@ -31,7 +31,7 @@ scenario(
     const { ada, lease } = await leakLock(nodes);
     const status = statusCommand(nodes);
     await nodes.sleep(170_000);
-    doesNotMatch((await status()).text, /STALLED|stood still/);
+    doesNotMatch((await status()).text, /STALLED|stalled for/);
     await expectProblem(nodes, "cyd", "queue-stalled", /`tickets` of group `shop`.*`bob`.*lock in `stock` that `ada`/);
     await nodes.sleep(2_000);
     const { json, text } = await status();
@@ -104,7 +104,7 @@ scenario(
 );
 
 scenario(
-  "a long job is shown but is no problem, even next to a standby's wait for a lock, or when it is cancelled",
+  "a long job is shown but is no problem, even next to earlier waits for a lock, or when it is cancelled",
   async (nodes) => {
     const { ada, bob } = await startShop(nodes);
     const queue = bob.network.collections.join("shop", { expect: 3 }).collection(Tickets);
@@ -112,7 +112,7 @@ scenario(
       network.collections.join("venue", { expect: 2 }).collection(Seating),
     );
     await Promise.all([ada.locks.acquire("primary"), own?.acquire("primary")]);
-    for (const locks of [bob.locks, other]) locks?.acquire("primary").catch(() => undefined);
+    for (const locks of [bob.locks, bob.locks, other, other]) locks?.acquire("primary").catch(() => undefined);
     await nodes.sleep(1_000);
     const held = new Held();
     queue.work(held.handler);
@@ -124,6 +124,28 @@ scenario(
     held.at(0).resolve();
     await nodes.sleep(10_000);
     deepEqual(stallWarnings(nodes), []);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a standby's wait for a lock is no problem if it starts during a long job, in any group",
+  async (nodes) => {
+    const { ada, bob } = await startShop(nodes);
+    const queue = bob.network.collections.join("shop", { expect: 3 }).collection(Tickets);
+    const [own, other] = [ada, bob].map(({ network }) =>
+      network.collections.join("venue", { expect: 2 }).collection(Seating),
+    );
+    await Promise.all([ada.locks.acquire("primary"), own?.acquire("primary")]);
+    const held = new Held();
+    queue.work(held.handler);
+    for (const id of ["film-1", "film-2"]) await queue.add("v", { id });
+    await nodes.sleep(1_000);
+    for (const locks of [bob.locks, other]) locks?.acquire("primary").catch(() => undefined);
+    await nodes.sleep(LONG_MS);
+    match((await statusCommand(nodes)()).text, /^shop\/tickets +3 min +film-1 +bob +3 min$/m);
+    deepEqual(stallWarnings(nodes), []);
+    held.at(0).resolve();
   },
   SEEDS,
 );

@@ -148,7 +148,14 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
   const failure = withDetailIfRoom(edit, job, outcome.failure, registration.bytesMax);
   const isLast = outcome.isFinal || job.attempts >= attemptsMax(job, registration);
   const result = outcome.isFinal ? "rejected" : failure.reason === WORKER_LOST.reason ? "lost" : "failed";
-  store.attemptObserver?.({ queue: queue.name, id: job.id, attempt: job.attempts, result, isLast });
+  store.attemptObserver?.({
+    queue: queue.name,
+    id: job.id,
+    attempt: job.attempts,
+    result,
+    isLast,
+    reason: failure.reason,
+  });
   if (isLast) endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure);
 }
