@@ -4,6 +4,7 @@ import {
   badOption,
   type Env,
   kindOf,
+  LIMITS,
   MosaikError,
   mosaikError,
   tryWithin,
@@ -20,6 +21,8 @@ export type LeaderWorkOptions = NonNullable<Parameters<Group["whileLeader"]>[1]>
 const PAUSE: Backoff = { firstMs: 1_000, maxMs: 30_000 };
 /** After this long without an error, the next pause is the shortest again. */
 const RECOVERED_MS = 120_000;
+/** A shorter outage of something that the work needs is not reported. */
+const FAILING_MS = 30_000;
 
 /** What `whileLeader` needs from a group. */
 export interface LeaderWorkHost {
@@ -38,6 +41,41 @@ export interface LeaderWorkHost {
   transferLeadership(): Promise<void>;
   /** Called when an error of the application ends the call. */
   onStopped(): void;
+  /** Called for each error while the work keeps failing, and with false if it then succeeds. */
+  onFailing(isFailing: boolean): void;
+}
+
+/** The errors of one call since its work last succeeded, or went `LIMITS.instabilityMs` without an error. */
+class ErrorStreak {
+  readonly #host: LeaderWorkHost;
+  #first: { readonly atMs: number; readonly term: number } | undefined;
+  #lastMs = 0;
+  #count = 0;
+  #isReported = false;
+
+  constructor(host: LeaderWorkHost) {
+    this.#host = host;
+  }
+
+  onFailed(term: number): void {
+    const nowMs = this.#host.nowMs();
+    if (this.#first === undefined || nowMs - this.#lastMs >= LIMITS.instabilityMs) {
+      this.#first = { atMs: nowMs, term };
+      this.#count = 0;
+    }
+    this.#lastMs = nowMs;
+    // An error transfers the leadership, so if that has come back, the work has probably failed elsewhere too.
+    const isRepeated = ++this.#count >= 3 || term !== this.#first.term;
+    if (!isRepeated || nowMs - this.#first.atMs < FAILING_MS) return;
+    this.#isReported = true;
+    this.#host.onFailing(true);
+  }
+
+  onFinished(): void {
+    if (this.#isReported) this.#host.onFailing(false);
+    this.#first = undefined;
+    this.#isReported = false;
+  }
 }
 
 /**
@@ -66,6 +104,7 @@ export async function runWhileLeader(
   options: LeaderWorkOptions,
 ): Promise<void> {
   const { signal } = options;
+  const streak = new ErrorStreak(host);
   let failures = 0;
   let failedAtMs = 0;
   for (;;) {
@@ -74,8 +113,10 @@ export async function runWhileLeader(
     const outcome = await runOnce(host, term, work, options);
     // Aborted work does not wait for the next term, because a lease that was lost may come back in this one.
     if (outcome === "finished") {
+      streak.onFinished();
       await host.until(() => host.leadingTerm() !== term || undefined, signal).catch(ignoreClosed);
     } else if (outcome === "failed") {
+      streak.onFailed(term);
       failures = host.nowMs() - failedAtMs > RECOVERED_MS ? 1 : failures + 1;
       failedAtMs = host.nowMs();
       const pause = { timeoutMs: backoffMs(failures, PAUSE), signal };

@@ -1,7 +1,14 @@
 import type { ProblemCode } from "../../../src/env/index.ts";
 
 /** The problems that report a symptom. Lasting or repeated faults may cause them, but a deploy or a single failover must not. */
-export const SYMPTOMS: readonly ProblemCode[] = ["calls-failing", "leader-changing", "link-dropping", "queue-stalled"];
+export const SYMPTOMS: readonly ProblemCode[] = [
+  "calls-failing",
+  "leader-changing",
+  "link-dropping",
+  "queue-stalled",
+  "queue-failing",
+  "leader-work-failing",
+];
 
 /** The problems that load, restarts and failovers must not cause. The random runs and the service soak check this. */
 export const NEVER_WHEN_HEALTHY: readonly ProblemCode[] = [
