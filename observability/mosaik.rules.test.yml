@@ -51,11 +51,6 @@ tests:
           values: "_x20 2x5 3x3 2x5 3x3 stale",
         }
       - { series: 'mosaik_group_voters_connected{network="shop",group="orders",instance="b"}', values: "_x40 2x5 3x70" }
-      - { series: 'mosaik_group_term{network="shop",group="orders",instance="a"}', values: "2x19 stale _x3 3x15 4x76" }
-      - {
-          series: 'mosaik_group_term{network="shop",group="orders",instance="b"}',
-          values: "2x19 3x9 stale _x3 3x5 4x76",
-        }
     alert_rule_test:
       - { eval_time: 6m, alertname: MosaikGroupStopped, exp_alerts: [] }
       - { eval_time: 6m, alertname: MosaikVoterMissing, exp_alerts: [] }
@@ -65,7 +60,6 @@ tests:
       - { eval_time: 11m, alertname: MosaikVoterMissing, exp_alerts: [] }
       - { eval_time: 12m, alertname: MosaikVoterMissing, exp_alerts: [] }
       - { eval_time: 16m, alertname: MosaikVoterMissing, exp_alerts: [] }
-      - { eval_time: 20m, alertname: MosaikLeadersChange, exp_alerts: [] }
 
   - name: two of the three stay away after their restart, and one alert fires after 30 s
     interval: 15s
@@ -90,53 +84,94 @@ tests:
               summary: "orders is not accepting commands"
               description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
-  - name: leaders that change all the time
+  - name: leaders that change all the time, unlike those that deploys move
     interval: 1m
     input_series:
-      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
-        values: "2x20 3+1x7 10x12"
-      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="a"}'
-        values: "0x20 1 1 2 2 3 3 4x14"
-      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="b"}'
-        values: "0x21 1 1 2 2 3 3 4x13"
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="leader-changing",level="advisory"}'
+        values: "_x5 1x4 stale"
+      - series: 'mosaik_group_term{network="shop",group="deployed",instance="a"}'
+        values: "2+4x15"
     alert_rule_test:
-      - { eval_time: 25m, alertname: MosaikLeadersChange, exp_alerts: [] }
-      - eval_time: 28m
+      - { eval_time: 4m, alertname: MosaikLeadersChange, exp_alerts: [] }
+      - eval_time: 9m
         alertname: MosaikLeadersChange
         exp_alerts:
           - exp_labels: { network: shop, group: orders, severity: warning }
             exp_annotations:
-              summary: "orders had 8 elections in 15 minutes"
-              description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
-      - { eval_time: 40m, alertname: MosaikLeadersChange, exp_alerts: [] }
+              summary: "The leader of orders keeps changing"
+              description: "`mosaik status` shows the failovers and their reasons. Check for a blocked event loop, a slow disk or packet loss."
+      - { eval_time: 11m, alertname: MosaikLeadersChange, exp_alerts: [] }
 
-  - name: three rolling restarts of five nodes in 15 minutes, in which every restart moves the leader
-    interval: 1m
+  - name: too few voters can store in a group of one and in a group of three, which pages once, unlike one full disk of three
+    interval: 15s
     input_series:
-      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
-        values: "2x20 3+1x14 17x10"
-      - series: 'mosaik_group_failovers_total{network="shop",group="orders",instance="a"}'
-        values: "4x20 stale 0x3 stale 0x3 stale 0x14"
+      - series: 'mosaik_group_voters{network="shop",group="solo",instance="a"}'
+        values: "1x40"
+      - series: 'mosaik_group_voters_storing{network="shop",group="solo",instance="a"}'
+        values: "1x3 0x23 1x12"
+      - series: 'mosaik_group_voters{network="shop",group="orders",instance="a"}'
+        values: "3x40"
+      - series: 'mosaik_group_voters_storing{network="shop",group="orders",instance="a"}'
+        values: "3x3 1x2 stale"
+      - series: 'mosaik_group_voters_storing{network="shop",group="orders",instance="b"}'
+        values: "_x8 1x19 2x12"
+      - series: 'mosaik_group_calls_failing{network="shop",group="orders",instance="a"}'
+        values: "0x5 1x25 0x8"
+      - series: 'mosaik_group_voters{network="shop",group="spare",instance="a"}'
+        values: "3x40"
+      - series: 'mosaik_group_voters_storing{network="shop",group="spare",instance="a"}'
+        values: "2x40"
     alert_rule_test:
-      - { eval_time: 25m, alertname: MosaikLeadersChange, exp_alerts: [] }
-      - { eval_time: 30m, alertname: MosaikLeadersChange, exp_alerts: [] }
-      - { eval_time: 35m, alertname: MosaikLeadersChange, exp_alerts: [] }
-      - { eval_time: 40m, alertname: MosaikLeadersChange, exp_alerts: [] }
-
-  - name: elections that no member counts as failovers
-    interval: 1m
-    input_series:
-      - series: 'mosaik_group_term{network="shop",group="orders",instance="a"}'
-        values: "2x20 6+4x20"
-    alert_rule_test:
-      - { eval_time: 27m, alertname: MosaikLeadersChange, exp_alerts: [] }
-      - eval_time: 28m
-        alertname: MosaikLeadersChange
+      - { eval_time: 2m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikGroupCannotStore
         exp_alerts:
-          - exp_labels: { network: shop, group: orders, severity: warning }
+          - exp_labels: { network: shop, group: solo, severity: critical }
             exp_annotations:
-              summary: "orders had 32 elections in 15 minutes"
-              description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
+              summary: "solo is not accepting writes, because too few of its voters can store them"
+              description: "Their disks are full or stuck, and `mosaik status` names them. Enlarge the volumes, or remove other files from them. Never delete a group's files."
+          - exp_labels: { network: shop, group: orders, severity: critical }
+            exp_annotations:
+              summary: "orders is not accepting writes, because too few of its voters can store them"
+              description: "Their disks are full or stuck, and `mosaik status` names them. Enlarge the volumes, or remove other files from them. Never delete a group's files."
+      - { eval_time: 5m, alertname: MosaikCallsFailing, exp_alerts: [] }
+      - { eval_time: 8m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
+      - { eval_time: 8m, alertname: MosaikCallsFailing, exp_alerts: [] }
+
+  - name: a lost group, and members that have failed or halted
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="group-lost",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="ended",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_problems{network="shop",group="sales",instance="a",code="migration-failed",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_problems{network="shop",group="orders",instance="b",code="ended",level="problem"}'
+        values: "1x4 stale"
+      - series: 'mosaik_group_machine_halted{network="shop",group="orders",instance="b"}'
+        values: "1x4 stale"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikGroupLost, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikGroupLost
+        exp_alerts:
+          - exp_labels: { network: shop, severity: critical }
+            exp_annotations:
+              summary: "1 of the nodes in shop cannot reach any member of a group"
+              description: "`mosaik status` names the group's last member. Restart it, or check the network to it."
+      - eval_time: 3m
+        alertname: MosaikMemberFailed
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, instance: a, code: ended, severity: critical }
+            exp_annotations:
+              summary: "a cannot use orders, and reports ended"
+              description: "The node will not recover automatically. `mosaik status` and its log have the cause."
+          - exp_labels: { network: shop, group: sales, instance: a, code: migration-failed, severity: critical }
+            exp_annotations:
+              summary: "a cannot use sales, and reports migration-failed"
+              description: "The node will not recover automatically. `mosaik status` and its log have the cause."
+      - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
 
   - name: continuous backups stop, the node restarts, and later a different node serves them
     interval: 1m
@@ -238,32 +273,25 @@ tests:
       - { eval_time: 30m, alertname: MosaikBackupsMissed, exp_alerts: [] }
       - { eval_time: 60m, alertname: MosaikBackupsMissed, exp_alerts: [] }
 
-  - name: all jobs of one queue fail for a while, unlike those of a queue with one good worker or with a single failure
+  - name: all jobs of one queue fail for a while, and those of another are rejected
     interval: 1m
     input_series:
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mail",result="done",instance="a"}'
-        values: "0+5x10 50x9 stale 0x18 5+5x9"
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mail",result="failed",instance="a"}'
-        values: "0x10 5+5x9 stale 0+5x18 90x9"
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="failed",instance="a"}'
-        values: "0+5x50"
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="done",instance="a"}'
-        values: "0x50"
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="mixed",result="done",instance="b"}'
-        values: "0+1x50"
-      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",queue="quiet",result="failed",instance="a"}'
-        values: "0x20 1x29"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",instance="a",queue="mail",problem="queue-failing"}'
+        values: "1x3 0x20"
+      - series: 'mosaik_queue_problem{network="shop",group="orders",instance="a",queue="cards",problem="queue-failing"}'
+        values: "0x24"
+      - series: 'mosaik_queue_attempts_total{network="shop",group="orders",instance="a",queue="cards",result="failed"}'
+        values: "0+5x24"
     alert_rule_test:
-      - { eval_time: 10m, alertname: MosaikQueueFailing, exp_alerts: [] }
-      - { eval_time: 28m, alertname: MosaikQueueFailing, exp_alerts: [] }
-      - eval_time: 31m
+      - { eval_time: 1m, alertname: MosaikQueueFailing, exp_alerts: [] }
+      - eval_time: 3m
         alertname: MosaikQueueFailing
         exp_alerts:
           - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
             exp_annotations:
               summary: "All jobs in queue mail of orders are failing"
-              description: "No attempt has succeeded for 20 minutes. Find the error in the workers' logs, or with `mosaik jobs`."
-      - { eval_time: 42m, alertname: MosaikQueueFailing, exp_alerts: [] }
+              description: "`mosaik status` names the workers and the reasons. Find the error in the workers' logs, or with `mosaik jobs`."
+      - { eval_time: 24m, alertname: MosaikQueueFailing, exp_alerts: [] }
 
   - name: problems of one node
     interval: 1m
@@ -652,7 +680,7 @@ tests:
         exp_alerts:
           - exp_labels: { network: shop, group: orders, queue: tickets, severity: warning }
             exp_annotations:
-              summary: "Queue tickets of orders stands still, although it has workers"
+              summary: "Queue tickets of orders is stalled, although it has workers"
               description: "No job runs, or a worker waits for a lock. Run `mosaik status`, which names the worker and the lock's holder."
       - { eval_time: 5m, alertname: MosaikQueueStalled, exp_alerts: [] }
 
@@ -674,7 +702,7 @@ tests:
           - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
             exp_annotations:
               summary: "Failed jobs are piling up in queue mail of orders"
-              description: "Once they fill the queue or the group, `add` fails. If the handler is idempotent, retry those that no `Rejection` has ended: `mosaik jobs retry GROUP/QUEUE --failed --reason error --reason timeout --reason worker-lost --reason group-full`. If you no longer need them, delete them, or set `keepFailedCount`."
+              description: "Once they fill the queue or the group, `add` fails. If the handler is idempotent, run `mosaik jobs retry GROUP/QUEUE --failed`. If you no longer need them, delete them, or set `keepFailedCount`."
       - { eval_time: 8m, alertname: MosaikFailedJobsPileUp, exp_alerts: [] }
       - eval_time: 6m
         alertname: MosaikQueueFull
@@ -729,15 +757,21 @@ tests:
               summary: "a no longer runs the leader's work of cron"
               description: "The callback of `whileLeader` threw. Restart the node, and pass `onError` so that it tries again."
 
-  - name: calls that keep failing
+  - name: calls that keep failing, with or without a problem that explains them, and a query that throws
     interval: 1m
     input_series:
       - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="calls-failing",level="advisory"}'
         values: "1x3 stale"
-      - series: 'mosaik_problems{network="shop",group="orders",instance="b",code="calls-failing",level="advisory"}'
-        values: "1x3 stale"
-      - series: 'mosaik_problems{network="shop",group="brief",instance="a",code="calls-failing",level="advisory"}'
-        values: "1 1 stale"
+      - series: 'mosaik_group_calls_failing{network="shop",group="orders",instance="a"}'
+        values: "1x3 0x2"
+      - series: 'mosaik_group_calls_failing{network="shop",group="orders",instance="b"}'
+        values: "1x3 0x2"
+      - series: 'mosaik_group_calls_failing{network="shop",group="brief",instance="a"}'
+        values: "1 1 0x4"
+      - series: 'mosaik_problems{network="shop",group="prices",instance="a",code="calls-failing",level="advisory"}'
+        values: "1x5"
+      - series: 'mosaik_group_calls_failing{network="shop",group="prices",instance="a"}'
+        values: "0x5"
       - series: 'mosaik_problems{network="shop",group="other",instance="a",code="link-dropping",level="advisory"}'
         values: "1x5"
     alert_rule_test:
@@ -749,8 +783,32 @@ tests:
             exp_annotations:
               summary: "Calls to orders keep failing on 2 of its nodes"
               description: "`mosaik status` shows the error codes and the nodes, and so does `mosaik_group_calls_failed_total`."
+      - eval_time: 3m
+        alertname: MosaikCallsThrowing
+        exp_alerts:
+          - exp_labels: { network: shop, group: prices, severity: warning }
+            exp_annotations:
+              summary: "Commands or queries of prices keep throwing"
+              description: "The cause is a bug or bad input. Find the error in your application's log, and throw a `Rejection` for errors that you expect."
       - { eval_time: 3m, alertname: MosaikProblem, exp_alerts: [] }
       - { eval_time: 5m, alertname: MosaikCallsFailing, exp_alerts: [] }
+
+  - name: the leader's work fails on two nodes
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="leader-work-failing",level="advisory"}'
+        values: "1x3 stale"
+      - series: 'mosaik_problems{network="shop",group="orders",instance="b",code="leader-work-failing",level="advisory"}'
+        values: "1x3 stale"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikLeaderWorkFailing, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikLeaderWorkFailing
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The leader's work of orders keeps failing on 2 of its nodes"
+              description: "A callback of `whileLeader` throws. `mosaik status` names the nodes, and its `onError` gets the errors."
 
   - name: groups on disk that a node has not joined
     interval: 1m

@@ -83,6 +83,11 @@ export const METRICS = {
     "group",
     "Voters that the leader can reach, including itself. Only the leader reports this metric.",
   ),
+  groupVotersStoring: gauge(
+    "group_voters_storing",
+    "group",
+    "Reachable voters that can store writes. Only the leader reports this metric.",
+  ),
   groupVotersLagging: gauge(
     "group_voters_lagging",
     "group",
@@ -124,6 +129,11 @@ export const METRICS = {
     "group_calls_failed_total",
     "group, code",
     "Calls that failed, but not by a `Rejection`, an abort or their caller's mistake.",
+  ),
+  groupCallsFailing: gauge(
+    "group_calls_failing",
+    "group",
+    "1 while those calls keep failing for any reason but a command or query that throws.",
   ),
   groupSlowestCall: gauge(
     "group_slowest_call_seconds",
@@ -274,7 +284,7 @@ export const METRICS = {
   queueStalled: gauge(
     "queue_stalled_seconds",
     "group, queue",
-    "How long the queue has stood still, or 0 below three minutes.",
+    "How long the queue has been stalled, or 0 below three minutes.",
   ),
   queueLag: gauge(
     "queue_lag_items",

@@ -73,7 +73,10 @@ export class RemoteHost {
     try {
       await this.group.query("nothing", { timeoutMs: this.deadlineOf(caller).timeoutMs, consistency, signal });
     } catch (error) {
-      throw signal?.aborted === true ? this.offline("the wait for `atLeast` was interrupted") : error;
+      if (signal?.aborted !== true) throw error;
+      const interrupted = this.offline("the wait for `atLeast` was interrupted");
+      this.access.outcomes?.excuse(interrupted);
+      throw interrupted;
     }
     if (atLeast === undefined) this.member.onSynced();
     else if (!this.member.readsReplica) throw this.offline("this gateway is still catching up");

@@ -1,5 +1,5 @@
 import type { ProblemCode } from "../../env/index.ts";
-import type { FailureCode } from "../driver/call-outcomes.ts";
+import type { CallOutcomes, FailureCode } from "../driver/call-outcomes.ts";
 import type { HealthOptions } from "./health.ts";
 
 /** A failover makes many calls fail together, so the problem needs failures at this many separate moments. */
@@ -7,7 +7,10 @@ const MOMENTS = { min: 6, apartMs: 5_000 } as const;
 /** The problem ends, and the moments are counted from zero, after this long without a failure. */
 const QUIET_MS = 60_000;
 const SHARE_MIN = 0.001;
-/** A new build's commands are unsupported until its deploy has finished and the group has switched versions. */
+/**
+ * For this long after a member has joined, it may still be catching up, and a new build's commands are unsupported until
+ * the group has switched versions.
+ */
 const DEPLOY_MS = 30 * 60_000;
 
 /** The problems that keep this member from serving any call. */
@@ -46,15 +49,47 @@ const ADVICE: Partial<Record<FailureCode, string>> = {
 
 type Options = Pick<HealthOptions, "env" | "group" | "problems" | "stats" | "connections" | "member">;
 
-/** Reports `calls-failing` while this node's calls keep failing, unless a different problem explains the errors. */
+/** The failures of some codes since the last quiet minute. */
+class Streak {
+  readonly #codes = new Set<FailureCode>();
+  #moments = 0;
+  #momentMs = Number.NEGATIVE_INFINITY;
+  #lastMs = 0;
+
+  /** @param codes - of the failures since the last update */
+  update(codes: readonly FailureCode[], nowMs: number): void {
+    if (codes.length > 0) this.#lastMs = nowMs;
+    else if (nowMs - this.#lastMs >= QUIET_MS) this.#moments = 0;
+    if (this.#moments === 0) this.#codes.clear();
+    for (const code of codes) this.#codes.add(code);
+    if (codes.length === 0 || nowMs - this.#momentMs < MOMENTS.apartMs) return;
+    this.#moments++;
+    this.#momentMs = nowMs;
+  }
+
+  /** The most frequent code, if the calls keep failing. */
+  codeIn(outcomes: CallOutcomes): FailureCode | undefined {
+    if (this.#moments < MOMENTS.min) return undefined;
+    const { count, failures } = outcomes.recent;
+    const own = [...failures].filter(([code]) => this.#codes.has(code)).sort((a, b) => b[1] - a[1]);
+    const failedCount = own.reduce((sum, [, failed]) => sum + failed, 0);
+    return failedCount >= count * SHARE_MIN ? own[0]?.[0] : undefined;
+  }
+}
+
+/**
+ * Watches whether this node's calls keep failing. The status shows each cause once, so `calls-failing` leaves out the
+ * errors that a different problem explains. `isOutage` includes them, so that no problem can silence the critical alert.
+ */
 export class FailingCalls {
   readonly #options: Options;
   readonly #isCatchingUp: () => boolean;
   readonly #startMs: number;
   /** The failures at the last check. */
   #seen: { readonly count: number; readonly byCode: ReadonlyMap<FailureCode, number> } | undefined;
-  /** The unexplained failures since the last quiet minute. */
-  #streak: { moments: number; momentMs: number; lastMs: number; readonly codes: Set<FailureCode> } | undefined;
+  readonly #unexplained = new Streak();
+  readonly #ofGroup = new Streak();
+  #isReported = false;
 
   constructor(options: Options, isCatchingUp: () => boolean) {
     this.#options = options;
@@ -62,62 +97,52 @@ export class FailingCalls {
     this.#startMs = options.env.clock.monotonicMs();
   }
 
-  check(): void {
-    const { env, stats, problems } = this.#options;
-    if (stats.outcomes.failedCount !== (this.#seen?.count ?? 0)) this.#extendStreak();
-    if (this.#streak === undefined) return;
-    if (env.clock.monotonicMs() - this.#streak.lastMs >= QUIET_MS) this.#streak = undefined;
-    const code = this.#codeToReport();
-    if (code === undefined) problems.end("calls-failing", "");
-    else problems.begin("calls-failing", "", this.#messageFor(code));
+  /** Calls keep failing, and not just because the state machine throws, which bad input can cause. */
+  get isOutage(): boolean {
+    return this.#ofGroup.codeIn(this.#options.stats.outcomes) !== undefined;
   }
 
-  #extendStreak(): void {
+  check(): void {
+    const { env, stats, problems } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    const codes = this.#takeNewCodes().filter((code) => !this.#isPartOfDeploy(code, nowMs));
+    const [unexplained, ofGroup] = [codes.filter((code) => !this.#isExplained(code)), codes.filter(isGroupFault)];
+    this.#unexplained.update(unexplained, nowMs);
+    this.#ofGroup.update(ofGroup, nowMs);
+    const code = this.#unexplained.codeIn(stats.outcomes);
+    if (code !== undefined) problems.begin("calls-failing", "", this.#messageFor(code));
+    else if (this.#isReported) problems.end("calls-failing", "");
+    this.#isReported = code !== undefined;
+  }
+
+  #takeNewCodes(): readonly FailureCode[] {
     const { failures, failedCount } = this.#options.stats.outcomes;
-    const codes = [...failures]
-      .filter(([code, count]) => count > (this.#seen?.byCode.get(code) ?? 0) && !this.#isExplained(code))
-      .map(([code]) => code);
+    const seen = this.#seen;
+    if (failedCount === (seen?.count ?? 0)) return [];
     this.#seen = { count: failedCount, byCode: new Map(failures) };
-    if (codes.length === 0) return;
-    const nowMs = this.#options.env.clock.monotonicMs();
-    this.#streak ??= { moments: 1, momentMs: nowMs, lastMs: nowMs, codes: new Set() };
-    const streak = this.#streak;
-    streak.lastMs = nowMs;
-    for (const code of codes) streak.codes.add(code);
-    if (nowMs - streak.momentMs < MOMENTS.apartMs) return;
-    streak.moments++;
-    streak.momentMs = nowMs;
+    return [...failures].filter(([code, count]) => count > (seen?.byCode.get(code) ?? 0)).map(([code]) => code);
+  }
+
+  #isPartOfDeploy(code: FailureCode, nowMs: number): boolean {
+    if (nowMs - this.#startMs >= DEPLOY_MS || !isGroupFault(code)) return false;
+    return code === "command-unsupported" || (this.#isWaiting && !this.#isAnyOpen(OUTAGES));
   }
 
   #isExplained(code: FailureCode): boolean {
-    const { env, problems, connections, member } = this.#options;
-    const isOpen = (codes: readonly ProblemCode[]): boolean => problems.all.some((one) => codes.includes(one.code));
-    switch (code) {
-      case "command-failed":
-      case "query-failed":
-        return false;
-      case "command-unsupported":
-        return env.clock.monotonicMs() - this.#startMs < DEPLOY_MS;
-      case "group-full":
-        return isOpen(LIMITS_REACHED);
-      default: {
-        // A member whose disk is full reports that itself. A leader also sets the flag if it is only overloaded.
-        const isFullElsewhere = connections.all.some(({ status }) => status.isFull && !status.isServing);
-        if (code === "storage-full" && isFullElsewhere) return true;
-        // `waiting` explains these two. It is also open during each election, which explains nothing.
-        return member.state === "joining" || this.#isCatchingUp() || isOpen(OUTAGES);
-      }
-    }
+    if (!isGroupFault(code) || code === "command-unsupported") return false;
+    if (code === "group-full") return this.#isAnyOpen(LIMITS_REACHED);
+    // A member whose disk is full reports that itself. A leader also sets the flag if it is only overloaded.
+    const isFullElsewhere = this.#options.connections.all.some(({ status }) => status.isFull && !status.isServing);
+    return (code === "storage-full" && isFullElsewhere) || this.#isWaiting || this.#isAnyOpen(OUTAGES);
   }
 
-  /** The streak's most frequent code, if the problem is due. */
-  #codeToReport(): FailureCode | undefined {
-    const streak = this.#streak;
-    if (streak === undefined || streak.moments < MOMENTS.min) return undefined;
-    const { count, failures } = this.#options.stats.outcomes.recent;
-    const unexplained = [...failures].filter(([code]) => streak.codes.has(code)).sort((a, b) => b[1] - a[1]);
-    const failedCount = unexplained.reduce((sum, [, failed]) => sum + failed, 0);
-    return failedCount >= count * SHARE_MIN ? unexplained[0]?.[0] : undefined;
+  /** `waiting` explains these two states. It is also open during each election, which explains nothing. */
+  get #isWaiting(): boolean {
+    return this.#options.member.state === "joining" || this.#isCatchingUp();
+  }
+
+  #isAnyOpen(codes: readonly ProblemCode[]): boolean {
+    return this.#options.problems.all.some(({ code }) => codes.includes(code));
   }
 
   /** Has no counts, so that the status merges the reports of all nodes. */
@@ -125,4 +150,8 @@ export class FailingCalls {
     const advice = ADVICE[code] ?? "the errors that the callers get have the details";
     return `calls to group \`${this.#options.group}\` keep failing with \`${code}\`: ${advice}`;
   }
+}
+
+function isGroupFault(code: FailureCode): boolean {
+  return code !== "command-failed" && code !== "query-failed";
 }

@@ -55,7 +55,7 @@ export class Health {
   readonly splitBrain: SplitBrain;
   readonly leaderChanges: LeaderChanges;
   readonly droppingLinks: DroppingLinks;
-  readonly #failingCalls: FailingCalls;
+  readonly failingCalls: FailingCalls;
   readonly #options: HealthOptions;
   readonly #voters: VoterHealth;
   readonly #diagnosis: OfflineDiagnosis;
@@ -78,7 +78,7 @@ export class Health {
     this.splitBrain = new SplitBrain(options, describe);
     this.leaderChanges = new LeaderChanges(options, eventLoop);
     this.droppingLinks = new DroppingLinks(options, describe);
-    this.#failingCalls = new FailingCalls(options, () => this.isCatchingUp);
+    this.failingCalls = new FailingCalls(options, () => this.isCatchingUp);
     this.#pair = new TwoVoterWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
     this.#zoneMajority = new ZoneMajority(options, describe);
@@ -127,6 +127,14 @@ export class Health {
   /** Voters that this node can reach, itself included. */
   get votersConnected(): number {
     return this.#voters.connectedCount;
+  }
+
+  /** Reachable voters that can store new entries. Only the leader notices another voter's stuck disk, by its lag. */
+  get votersStoring(): number {
+    const { selfId, connections } = this.#options;
+    const canStore = (peer: PeerId): boolean =>
+      peer === selfId ? !this.cannotStore : connections.get(peer)?.status.isFull !== true && !this.lagging.has(peer);
+    return this.#voters.all.filter((voter) => this.#voters.isReachable(voter) && canStore(peerOf(voter))).length;
   }
 
   /** See `VoterHealth.resemblanceTo`. */
@@ -259,7 +267,7 @@ export class Health {
    */
   checkSymptoms(): void {
     if (this.#options.member.isClosed) return;
-    this.#failingCalls.check();
+    this.failingCalls.check();
     this.leaderChanges.check();
     this.droppingLinks.check();
   }

@@ -40,6 +40,10 @@ export class LaggingVoters {
     return this.#reported.length;
   }
 
+  has(voter: PeerId): boolean {
+    return this.#reported.includes(voter);
+  }
+
   /** A voter lacks entries, so time alone may make it a problem. */
   get isPending(): boolean {
     return this.#lags.size > 0;

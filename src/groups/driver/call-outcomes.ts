@@ -67,6 +67,7 @@ export class CallOutcomes {
     ["outcome-unknown", 0],
   ]);
   readonly #nowUs: () => number;
+  readonly #excused = new WeakSet<MosaikError>();
   #slots: Slot[] = [];
 
   constructor(nowUs: () => number) {
@@ -108,8 +109,14 @@ export class CallOutcomes {
 
   /** Records a call that threw. It has failed only if the group is to blame. */
   onError(beginUs: number, error: unknown, signal?: AbortSignal): void {
-    const code = MosaikError.is(error) ? FAILURES.find((one) => one === error.code) : undefined;
-    this.#addError(beginUs, code, signal);
+    const mayBlame = MosaikError.is(error) && !this.#excused.has(error);
+    this.#addError(beginUs, mayBlame ? FAILURES.find((one) => one === error.code) : undefined, signal);
+  }
+
+  /** Marks an error that this group is not to blame for, whatever its code. */
+  excuse<E>(error: E): E {
+    if (MosaikError.is(error)) this.#excused.add(error);
+    return error;
   }
 
   /** Like `onError`. A state machine's query passes on whatever it throws. */

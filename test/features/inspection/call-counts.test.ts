@@ -1,5 +1,5 @@
 // Which calls count, and which of them count as failures.
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
@@ -34,6 +34,27 @@ scenario(
     deepEqual(callsOf(bob.network, "orders"), { all: 13, "command-failed": 1, "query-failed": 2, "group-offline": 1 });
     deepEqual(callsOf(ada.network, "orders"), { all: 0 });
     equal(seriesOf(bob.network, "group_commands_failed_total", "orders")["command-rejected"], 1);
+  },
+);
+
+scenario(
+  "an `atLeast` that no member has reached is the caller's mistake, unless the member is cut off",
+  async (nodes) => {
+    const { bob } = await startShop(nodes);
+    const read = () => bob.orders.query({ price: "cash" }, { consistency: { atLeast: 1e9 }, ...SOON });
+    await rejects(read(), { code: "group-offline" });
+    deepEqual(callsOf(bob.network, "orders"), { all: 1 });
+    const token = "a token that is long enough for a gateway";
+    const gateway = simulatedGateway({ group: bob.shop, collections: [Stock], token });
+    nodes.onClose(gateway.close);
+    const body = JSON.stringify({ calls: [["stock", "get", "tea"]], consistency: "weak", atLeast: 1e9, ...SOON });
+    const response = await gateway.fetch("", { method: "POST", headers: { authorization: `Bearer ${token}` }, body });
+    match(await response.text(), /group-offline/);
+    deepEqual(callsOf(bob.network, "shop"), { all: 1 });
+    nodes.cut(["bob"], ["ada", "cyd"]);
+    await bob.orders.when.noQuorum();
+    await rejects(read(), { code: "group-offline" });
+    deepEqual(callsOf(bob.network, "orders"), { all: 2, "group-offline": 1 });
   },
 );
 
@@ -135,4 +156,16 @@ it("a database counts writes behind the writer lock, and a transaction as one ca
     await holder.close();
     deepEqual(callsOf(network, "shop"), { all: 4, "group-offline": 2 });
     ok(Math.abs(slowestOf({ network }, "shop") - 2) < 0.2);
+  }));
+
+it("a database is not blamed for a different group's error in a transaction", () =>
+  withDatabase({ migrations: ["CREATE TABLE sales (item)"] }, async ({ nodes: [{ network }], dbs: [db] }) => {
+    const unformed = network.collections.join("unformed", { expect: 5 });
+    await rejects(
+      db.transaction(() => unformed.sync(SOON)),
+      { code: "group-offline" },
+    );
+    await rejects(db.query("SELECT 1", [], { consistency: { atLeast: 1e9 }, ...SOON }), { code: "group-offline" });
+    deepEqual([callsOf(network, "shop"), callsOf(network, "unformed")], [{ all: 2 }, { all: 1, "group-offline": 1 }]);
+    await unformed.close();
   }));

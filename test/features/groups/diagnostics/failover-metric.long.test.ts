@@ -1,4 +1,4 @@
-// `MosaikLeadersChange` relies on this counter to distinguish a failure from a deploy.
+// This counter lets an operator distinguish a failure from a deploy.
 import { equal } from "node:assert/strict";
 import { scenario } from "../../../support/groups/nodes.ts";
 
