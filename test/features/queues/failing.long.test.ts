@@ -81,7 +81,7 @@ scenario(
   async (nodes) => {
     const queue = (await voter(nodes, "ada")).collection(defineQueue<string, string>("reports"));
     queue.work(() => "x".repeat(100_000));
-    for (let left = 4; left > 0; left--) await Promise.all([queue.add("v"), nodes.sleep(25_000)]);
+    for (let left = 5; left > 0; left--) await Promise.all([queue.add("v"), nodes.sleep(25_000)]);
     await expectProblem(nodes, "ada", "queue-failing", /the reason `error`, in queue `reports`/);
   },
   SEEDS,
