@@ -1,4 +1,4 @@
-import type { JobState, Queue } from "../collections/index.ts";
+import { isRejectedJob, type JobState, type Queue } from "../collections/index.ts";
 import {
   badOption,
   checkBoolean,
@@ -11,6 +11,7 @@ import {
 } from "../env/index.ts";
 import {
   BoardJob,
+  type BoardJobInfo,
   type BoardQueue,
   type BoardRow,
   jobsOrErrors,
@@ -37,8 +38,10 @@ import { readIfReady } from "./store-options.ts";
  * - Values that JSON cannot hold appear as `{ "$bigint": "5" }`, or with `$date`, `$bytes`, `$map`, `$set` or
  *   `$number`. You can enter them that way. An ordinary key with such a name gets one more `$`, as in `$$set`.
  * - "Failed" lists the oldest failure first, so that "Retry all" keeps the order of a key.
- * - A job that the codec rejects appears as "(unreadable)", without its id, except on a first page of exactly 100
- *   failed jobs. "Retry all" skips it. Use `mosaik jobs` to find, retry or delete it.
+ * - A job that the codec rejects appears as "(unreadable)", without its id. Use `mosaik jobs` to find, retry or delete
+ *   it.
+ * - "Retry all" skips unreadable jobs, and those that a `Rejection` has ended. So does a first page of exactly 100
+ *   failed jobs, because that is how the board selects them.
  * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It
  *   shows no logs or flows.
  */
@@ -123,14 +126,14 @@ function queueReads(queue: BoardQueue): object {
 function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): object {
   const pageOf = (tab: string, start: number, count: number): BoardRow[] => {
     const rows: BoardRow[] = [];
-    // Unreadable jobs would count as retried, and a page full of them would hide the others.
-    const skipsUnreadable = tab === "failed" && start === 0 && count === RETRY_PAGE_JOBS;
+    // Skipped jobs would count as retried, and a page full of them would hide the others.
+    const isRetryPage = tab === "failed" && start === 0 && count === RETRY_PAGE_JOBS;
     let offset = start;
     for (const state of TABS.get(tab) ?? []) {
       // "Retry all" follows this order, which must not reverse the jobs of a key.
       const jobs = state === "failed" ? oldestFailures(queue, offset, count) : jobsOrErrors(queue, state, offset);
       for (const job of jobs) {
-        if (skipsUnreadable && job instanceof Error) continue;
+        if (isRetryPage && (job instanceof Error || isRejected(job))) continue;
         rows.push(
           job instanceof Error ? placeholderRow("(unreadable)", job.message) : new BoardJob(queue, job, nameOf),
         );
@@ -177,7 +180,7 @@ function actions(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): 
         throw badOption("status", `must be one of ${[...TABS.keys()].join(", ")}, got ${kindOf(tab)}`);
       await clear(states);
     },
-    // Blocked jobs go first, because deleting the jobs that they wait for would start them.
+    // Blocked jobs go first, because deleting the jobs that they wait for would start or fail them.
     empty: () => clear(["blocked", "waiting"]),
     async obliterate({ force = false } = {}) {
       // Bull Board recognizes this text, and then offers `force`.
@@ -201,13 +204,20 @@ async function retryTab(queue: BoardQueue, tab: string): Promise<void> {
 }
 
 async function retryAll(queue: BoardQueue, state: "failed" | "delayed"): Promise<void> {
-  // `retry` would also restart a job that was cancelled after the loop began.
-  const retry = async (id: string) => queue.get(id)?.state === state && queue.retry(id);
+  // `retry` would also restart a job that was cancelled or rejected after the loop began.
+  const retry = async (id: string) => {
+    const job = queue.get(id);
+    return job?.state === state && !isRejected(job) && queue.retry(id);
+  };
   const ids: string[] = [];
   for (const job of jobsOrErrors(queue, state)) if (!(job instanceof Error)) ids.push(job.id);
   // Failed jobs are listed latest first.
   if (state === "failed") ids.reverse();
   for (let at = 0; at < ids.length; at += BATCH_JOBS) await Promise.all(ids.slice(at, at + BATCH_JOBS).map(retry));
+}
+
+function isRejected(job: BoardJobInfo): boolean {
+  return job.state === "failed" && isRejectedJob(job.failure);
 }
 
 const unsupported = (method: string, fix: string) => async (): Promise<never> => {

@@ -49,6 +49,19 @@ class Workers(ServerTest):
         until(lambda: (self.jobs.get(id) or {})["state"] == state)
         return self.jobs.get(id)
 
+    def test_a_job_runs_after_a_failed_one_only_if_its_worker_asks_for_that(self) -> None:
+        self.jobs.add("charge", id="charge", delay=60)
+        self.jobs.cancel("charge")
+        after = [{"queue": "jobs", "id": "charge"}]
+        self.jobs._write("add", "ship", id="ship", after=after)
+        worker = self.start(lambda job: "ran")
+        self.assertEqual(self.wait_for("ship", "failed")["failure"]["reason"], "dependency-failed")
+        worker.stop()
+        self.thread.join()
+        self.jobs._write("add", "notify", id="notify", after=after)
+        self.start(lambda job: "ran", run_after_failure=True)
+        self.assertEqual(self.wait_for("notify", "done")["result"], "ran")
+
     def test_get_has_the_idempotency_key_without_listing_it(self) -> None:
         id = self.jobs.add("tea")
         self.start(lambda job: job.idempotency_key)

@@ -2,8 +2,6 @@
 import { jsonText, shellWord } from "../../terminal/index.ts";
 import { table } from "./status-text.ts";
 
-/** The reasons of failed jobs that mosaik sets. Any other comes from a `Rejection`. */
-const BUILT_IN_REASONS = ["error", "timeout", "worker-lost", "group-full"];
 /** A `Rejection` may have a different reason for each job. */
 const REASONS_MAX = 20;
 
@@ -16,23 +14,23 @@ export interface ReasonCounts {
   readonly rejected: number;
 }
 
-/** @param reasons - one for each job */
-export function countReasons(reasons: readonly string[]): ReasonCounts {
-  const counts = new Map<string, number>();
-  for (const reason of reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);
-  const listed = [...counts]
-    .sort(([, a], [, b]) => b - a)
-    .slice(0, REASONS_MAX)
-    .map(([reason, count]) => ({ reason, count, isRejection: isRejection(reason) }));
+export function countReasons(
+  jobs: readonly { readonly reason: string; readonly isRejection: boolean }[],
+): ReasonCounts {
+  const counts = new Map<string, { reason: string; count: number; isRejection: boolean }>();
+  for (const { reason, isRejection } of jobs) {
+    const key = `${isRejection} ${reason}`;
+    counts.set(key, { reason, count: (counts.get(key)?.count ?? 0) + 1, isRejection });
+  }
+  const listed = [...counts.values()].sort((a, b) => b.count - a.count).slice(0, REASONS_MAX);
   return {
     reasons: listed,
-    unlisted: listed.reduce((left, { count }) => left - count, reasons.length),
-    rejected: reasons.filter(isRejection).length,
+    unlisted: listed.reduce((left, { count }) => left - count, jobs.length),
+    rejected: jobs.filter(({ isRejection }) => isRejection).length,
   };
 }
 
-/** @param isDryRun - whether the operator can still leave out the rejected jobs */
-export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts, isDryRun: boolean): readonly string[] {
+export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts): readonly string[] {
   if (reasons.length === 0) return [];
   // The reason comes last because it may be long.
   const rows = reasons.map(({ reason, count, isRejection }) => [
@@ -42,12 +40,8 @@ export function reasonLines({ reasons, unlisted, rejected }: ReasonCounts, isDry
   ]);
   const lines = [table([["JOBS", "REJECTED", "REASON"], ...rows])];
   if (unlisted > 0) lines.push(`and ${unlisted} with rarer reasons`);
-  if (rejected === 0) return lines;
-  const options = BUILT_IN_REASONS.map((reason) => `--reason ${reason}`).join(" ");
-  return [
-    ...lines,
-    `a \`Rejection\` had ended ${rejected} of them${isDryRun ? `: to skip those, pass ${options}` : ""}`,
-  ];
+  if (rejected > 0) lines.push(`a \`Rejection\` had ended ${rejected} of them`);
+  return lines;
 }
 
 /**
@@ -69,8 +63,4 @@ export function unmatchedLines(unmatched: readonly string[], existing: ReasonCou
 /** Quotes a reason as `--reason` needs it. */
 function quoted(reason: string): string {
   return shellWord(reason) ?? jsonText(reason);
-}
-
-function isRejection(reason: string): boolean {
-  return !BUILT_IN_REASONS.includes(reason);
 }

@@ -8,6 +8,10 @@ import { countReasons, reasonLines, unmatchedLines } from "./failure-reasons.ts"
 /** The changes that are in flight together. */
 const BATCH_SIZE = 256;
 const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted", unschedule: "removed" } as const;
+const SKIPPED = {
+  unnamed: "failed for a different reason",
+  rejected: "a `Rejection` has ended: to retry such a job, pass its ID or its `--reason`",
+} as const;
 
 type Action = keyof typeof PAST;
 type AnyQueue = Queue<unknown, unknown>;
@@ -59,8 +63,8 @@ export function setPaused(call: ChangeCall, action: "pause" | "resume", name: st
 }
 
 /**
- * Retries the failed jobs that have one of `reasons`, or all. It selects them in this process's copy of the queue, so
- * the members' release does not matter.
+ * Retries the failed jobs that have one of `reasons`, or else those that no `Rejection` has ended. It selects them in
+ * this process's copy of the queue, so the members' release does not matter.
  */
 export function retryFailedJobs(
   call: ChangeCall,
@@ -68,19 +72,25 @@ export function retryFailedJobs(
   { reasons, isDryRun }: { readonly reasons: readonly string[] | undefined; readonly isDryRun: boolean },
 ): Promise<number> {
   return withQueue(call, name, async (queue) => {
+    const { isRejectedJob } = await import("../../collections/index.ts");
+    const failed = Array.from(queue.jobs("failed"), ({ id, failure }) => ({
+      id,
+      reason: failure?.reason ?? "",
+      isRejection: failure !== undefined && isRejectedJob(failure),
+    }));
     // Failed jobs are listed latest first, and restart in the order in which they failed.
-    const failed = Array.from(queue.jobs("failed"), ({ id, failure }) => ({ id, reason: failure?.reason ?? "" }));
-    const selected = failed.filter(({ reason }) => reasons?.includes(reason) ?? true).reverse();
-    const { changed, failure } = await changeEach(isDryRun ? [] : selected, async ({ id, reason }) => {
+    const selected = failed.filter(({ reason, isRejection }) => reasons?.includes(reason) ?? !isRejection).reverse();
+    const { changed, failure } = await changeEach(isDryRun ? [] : selected, async ({ id, reason, isRejection }) => {
       // Another process may have retried it meanwhile, and then it may be cancelled or rejected by now.
       const job = queue.get(id);
-      if (job?.state !== "failed" || job.failure.reason !== reason) return false;
+      if (job?.state !== "failed" || job.failure.reason !== reason || isRejectedJob(job.failure) !== isRejection)
+        return false;
       return (await queue.retry(id, { signal: call.signals.asked })).result;
     });
     const jobs = isDryRun ? selected : [...changed];
-    const counts = countReasons(jobs.map(({ reason }) => reason));
+    const counts = countReasons(jobs);
     const skipped = failed.length - selected.length;
-    const existing = countReasons(failed.map(({ reason }) => reason));
+    const existing = countReasons(failed);
     const unmatchedReasons = [...new Set(reasons)].filter((given) => !failed.some(({ reason }) => reason === given));
     const fields = {
       changed: changed.size,
@@ -92,11 +102,9 @@ export function retryFailedJobs(
       existingReasons: existing.reasons.map(({ reason }) => reason),
     };
     if (failure !== undefined) throw interrupted(failure, "retry", selected.length, fields);
-    const lines = [
-      `${isDryRun ? "would retry" : "retried"} ${countOf("retry", jobs.length)}`,
-      ...reasonLines(counts, isDryRun),
-    ];
-    if (skipped > 0) lines.push(`skipped ${countOf("retry", skipped)} that failed for a different reason`);
+    const lines = [`${isDryRun ? "would retry" : "retried"} ${countOf("retry", jobs.length)}`, ...reasonLines(counts)];
+    if (skipped > 0)
+      lines.push(`skipped ${countOf("retry", skipped)} that ${reasons ? SKIPPED.unnamed : SKIPPED.rejected}`);
     lines.push(...unmatchedLines(unmatchedReasons, existing));
     call.output.print(fields, lines.join("\n"));
   });

@@ -12,7 +12,7 @@ const OPTIONS = {
   "idempotency-key": { type: "string", value: "KEY", help: "list: only jobs with this name from emit, or this hash" },
   limit: { type: "string", value: "20", help: "rows to print (default: 20, or 5 per state unfiltered)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
-  failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
+  failed: { type: "boolean", help: "retry, delete: all failed jobs; retry skips rejected ones" },
   reason: {
     type: "string",
     multiple: true,
@@ -20,7 +20,7 @@ const OPTIONS = {
     help: "retry --failed: only with this reason; may be repeated",
   },
   "dry-run": { type: "boolean", help: "retry --failed: only print the counts by reason" },
-  "older-than": { type: "string", value: "7d", help: "delete: minimum age, from a job's end if it has ended" },
+  "older-than": { type: "string", value: "7d", help: "delete: minimum age; without --state, only ended jobs" },
   weak: { type: "boolean", help: "list, show, schedules: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
@@ -44,7 +44,7 @@ export const jobs = defineCommand({
   choices: Object.keys(ACTIONS),
   summary: "finds, retries, cancels or deletes jobs, or pauses a queue",
   details: `
-ACTION is list, show, retry (even a rejected job), cancel, delete, pause, resume, schedules or unschedule.
+ACTION is list, show, retry, cancel, delete, pause, resume, schedules or unschedule.
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 the outcome is unknown.`,
   example: "mosaik jobs list shop/mail --state failed",
   usesNetwork: true,

@@ -9,7 +9,7 @@ import { JobReporter, type JobReporterOptions } from "./job-reporter.ts";
 import { progressOf } from "./report-progress.ts";
 import { markOf } from "./report-queue.ts";
 
-const WORKER = { concurrency: REPORTS_MAX, attempts: Number.POSITIVE_INFINITY } as const;
+const WORKER = { concurrency: REPORTS_MAX, attempts: Number.POSITIVE_INFINITY, runAfterFailure: true } as const;
 /** A worker renews its lease through the log, so it leaves after this long without reports. */
 const IDLE_MS = 30_000;
 const REPORTS_PER_COMMAND_MAX = 100;

@@ -12,6 +12,7 @@ import {
   QUEUE_BYTES,
   queueIn,
 } from "../state/queue/index.ts";
+import { checkVersion6, needsVersion6 } from "./job-version.ts";
 import type { QueueParts } from "./options.ts";
 
 /** A full queue is filled again in steps of this share of its limit, and not job by job. */
@@ -61,12 +62,18 @@ export function jobBatchSender(
   return async (operations, values, onApplied) => {
     let [done, piece] = [0, operations as readonly AddJob[]];
     for (;;) {
+      const readsReplica = piece.some(needsVersion6);
       const request = {
+        readsReplica,
         operations: piece.length === 0 ? [] : [addManyToQueue(name, piece, bytesMax)],
         values: values.slice(done),
         resultOf: (answer: unknown) => (answer === true ? [0, 0] : (answer as [number, number])),
       };
-      const { position, result } = await access.write(() => request, { signal, timeoutMs });
+      const checked = (): typeof request => {
+        if (readsReplica) checkVersion6(access);
+        return request;
+      };
+      const { position, result } = await access.write(checked, { signal, timeoutMs });
       const [taken = 0, fresh = 0] = result;
       onApplied(taken);
       done += taken;

@@ -80,8 +80,8 @@ export type JobOptions = {
   readonly replace?: boolean | undefined;
   /**
    * Orders related jobs, such as those of one tenant. Jobs with the same key start in the order in which they became
-   * due, and a job that waits for a retry stays ahead of the later ones. Different keys take turns, so a key with many
-   * jobs cannot starve the others.
+   * due. A job that waits for a retry stays ahead of the later ones, unless `limitPerKey.running` is above 1. Different
+   * keys take turns, so a key with many jobs cannot starve the others.
    *
    * If a key's next job and a job without a key have the same priority, the one that became due first starts first. A
    * retry counts as due from the end of its backoff.
@@ -97,11 +97,14 @@ export type JobOptions = {
   /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
   readonly at?: number | Date | undefined;
   /**
-   * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted
-   * or their ids reused, they are kept until this one has ended, so its handler can `get` their results. A job that
-   * does not exist counts as ended. Cannot be combined with `replace`.
+   * The job waits until these jobs of the same group have ended. If one has failed, or was cancelled or deleted before
+   * it was done, this job fails without running, with the reason `dependency-failed`. Unless they are deleted or their
+   * ids reused, they are kept while this one may still run or has failed, so its handler can `get` their results. A job
+   * that does not exist when this one is added counts as done. Cannot be combined with `replace`.
    */
   readonly after?: readonly JobName[] | undefined;
+  /** The job runs even if a job in its `after` did not succeed. Its worker can also ask for that. */
+  readonly runAfterFailure?: boolean | undefined;
   /** How often this job is tried. Default: the worker's `attempts`. */
   readonly attempts?: number | undefined;
   /** The wait after each failed attempt of this job. Default: the worker's `backoffMs`. */
@@ -118,8 +121,8 @@ export type ScheduleInfo = {
 };
 
 /**
- * `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or
- * `cancelled`.
+ * `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full`,
+ * `cancelled`, or `dependency-failed`, whose `data` names the job in `after` that did not succeed.
  */
 export type JobFailure = {
   readonly reason: string;
@@ -204,6 +207,11 @@ export type WorkOptions<Value = unknown, Result = unknown> = {
    * `leaseMs`.
    */
   readonly leaseMs?: number | undefined;
+  /**
+   * Runs jobs even if a job in their `after` did not succeed. Default: false, so they fail without a call of the handler
+   * or a hook.
+   */
+  readonly runAfterFailure?: boolean | undefined;
   /**
    * Called on this node once the group has recorded that an attempt of this worker is done.
    *
@@ -358,7 +366,8 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   cancel(id: string, options?: Deadline): Written;
   /**
    * Restarts a failed or cancelled job at attempt 1, with its progress, even if a `Rejection` has ended it. Makes a
-   * delayed job due now. The result is `false` for any other job.
+   * delayed job due now. The result is `false` for any other job. After `dependency-failed`, the job is blocked until
+   * the jobs that did not succeed have run again, or are no longer kept.
    */
   retry(id: string, options?: Deadline): Written;
   /**
@@ -369,8 +378,9 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   /**
    * Deletes jobs in batches, and resolves with a plain count. Without options, it deletes the jobs in all states, and
    * also resets schedules and followed lists. With `olderThanMs`, it deletes only the jobs that ended at least that
-   * long ago, or were added that long ago if they have not ended. If a later batch fails, the error has the outcome
-   * `unknown`, and `details.applied` counts the deleted jobs.
+   * long ago, and that no other job still needs for its `after`. If `state` names jobs that have not ended, their age
+   * counts from when they were added. If a later batch fails, the error has the outcome `unknown`, and
+   * `details.applied` counts the deleted jobs.
    */
   clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**

@@ -221,7 +221,7 @@ local('"Retry all" keeps the order of a key, and skips unreadable jobs, which ca
   await mails.addMany(ids.map((id) => ({ value: 1, id, key: "ada" })));
   const failAll = async (): Promise<string[]> => {
     const started: string[] = [];
-    const worker = mails.work(({ id }) => Promise.reject(new Rejection("no", started.push(id))));
+    const worker = mails.work(({ id }) => Promise.reject(new Error(`${started.push(id)}`)), { attempts: 1 });
     await shop.when.matches(() => mails.counts.failed === 220);
     await worker.close();
     return started;
@@ -268,7 +268,8 @@ local("a page reads only its own jobs, and bulk actions reach all of a backlog",
   await press(board, "promote");
   equal(mails.counts.waiting, 250);
   for (const id of ["10", "11", "12"]) await mails.cancel(id);
-  const worker = mails.work(({ id }) => (Number(id) < 3 ? id : Promise.reject(new Rejection("no"))), {
+  const worker = mails.work(({ id }) => (Number(id) < 3 ? id : Promise.reject(new Error("no"))), {
+    attempts: 1,
     concurrency: 250,
   });
   await shop.when.matches(() => mails.counts.failed === 244);
@@ -287,4 +288,25 @@ test("a member that is not ready says so, instead of failing the whole board", a
   deepEqual([displayName, jobs, await workersOf(board)], ["mails (not ready)", [], null]);
   match(description, /no copy of the queue yet/);
   equal((await board.ask("GET", "queues/mails/1")).status, 500);
+});
+
+local('"Retry all" skips the jobs that a `Rejection` has ended, which can be retried one by one', async (shop) => {
+  const mails = shop.collection(MAILS);
+  await mails.addMany(["declined", "down", "timeout"].map((id) => ({ value: 1, id })));
+  const failAll = async (): Promise<string[]> => {
+    const started: string[] = [];
+    const errorOf = (id: string): Error => (id === "down" ? new Error(id) : new Rejection(id));
+    const worker = mails.work(({ id }) => (started.push(id) ? Promise.reject(errorOf(id)) : 0), { attempts: 1 });
+    await shop.when.matches(() => mails.counts.failed === 3);
+    await worker.close();
+    return started;
+  };
+  await failAll();
+  await using board = await openBoard(mails);
+  deepEqual((await board.ask("PUT", "queues/mails/retry/failed")).body, { retried: 1, skipped: 2 });
+  deepEqual(await failAll(), ["down"]);
+  for (const job of await bullBoardAdapter(BaseAdapter, mails).getJobs(["failed"])) await job.retry();
+  deepEqual(await failAll(), ["down"]);
+  await press(board, "declined/retry");
+  deepEqual(await failAll(), ["declined"]);
 });

@@ -193,10 +193,12 @@ describe("mosaik jobs", () => {
   it("deletes jobs by state and age", async () => {
     const aged = group.collection(defineQueue<number>("aged"));
     await fail(aged, 1, ["a", "b"], new Error("down"));
-    await aged.add(1, { id: "x" });
     const remove = (...args: string[]) => mosaik("jobs", "delete", "shop/aged", ...args);
     equal((await remove("--failed", "--older-than", "1h")).stdout, "deleted 0 jobs\n");
     equal((await remove("--state", "failed", "--older-than", "1ms")).stdout, "deleted 2 jobs\n");
+    await fail(aged, 1, ["c"], new Error("down"));
+    await aged.add(1, { id: "x" });
+    equal((await remove("--older-than", "1ms")).stdout, "deleted 1 job\n");
     for (const args of [
       ["x", "--older-than", "1h"],
       ["--older-than", "5"],
@@ -256,31 +258,42 @@ describe("mosaik jobs retry --failed", () => {
   }
   const waitingIn = (queue: Queue<string>) => Array.from(queue.jobs("waiting"), ({ value }) => value);
 
-  it("prints the counts by reason, and changes nothing in a dry run", async () => {
-    const queue = await failedWith("payments", ["card declined", "error", "error"]);
+  it("skips rejected jobs, prints the counts by reason, and changes nothing in a dry run", async () => {
+    const queue = await failedWith("payments", ["card declined", "error", "timeout", "error"]);
     const args = ["jobs", "retry", "shop/payments", "--failed"];
     const counted =
-      "JOBS   REJECTED   REASON\n2      no         error\n1      yes        'card declined'\na `Rejection` had ended 1 of them";
-    const advice = "to skip those, pass --reason error --reason timeout --reason worker-lost --reason group-full";
-    equal((await mosaik(...args, "--dry-run")).stdout, `would retry 3 jobs\n${counted}: ${advice}\n`);
+      "JOBS   REJECTED   REASON\n2      no         error\n" +
+      "skipped 2 jobs that a `Rejection` has ended: to retry such a job, pass its ID or its `--reason`";
+    equal((await mosaik(...args, "--dry-run")).stdout, `would retry 2 jobs\n${counted}\n`);
     deepEqual(await json(...args, "--dry-run"), {
       version: 1,
       changed: 0,
       isDryRun: true,
-      matched: 3,
-      skipped: 0,
-      reasons: [
-        { reason: "error", count: 2, isRejection: false },
-        { reason: "card declined", count: 1, isRejection: true },
-      ],
+      matched: 2,
+      skipped: 2,
+      reasons: [{ reason: "error", count: 2, isRejection: false }],
       unlisted: 0,
-      rejected: 1,
+      rejected: 0,
       unmatchedReasons: [],
-      existingReasons: ["error", "card declined"],
+      existingReasons: ["error", "timeout", "card declined"],
     });
     deepEqual(waitingIn(queue), []);
-    equal((await mosaik(...args)).stdout, `retried 3 jobs\n${counted}\n`);
-    deepEqual(waitingIn(queue), ["card declined", "error", "error"]);
+    equal((await mosaik(...args)).stdout, `retried 2 jobs\n${counted}\n`);
+    deepEqual(waitingIn(queue), ["error", "error"]);
+  });
+
+  it("retries a job that its `after` has failed, which then waits again", async () => {
+    const charges = await failedWith("charges", ["error"]);
+    const shipments = group.collection(defineQueue<string>("shipments"));
+    const worker = shipments.work(() => {});
+    await shipments.add("o-1", {
+      id: "o-1",
+      after: Array.from(charges.jobs("failed"), ({ id }) => ({ queue: "charges", id })),
+    });
+    await group.when.matches(() => shipments.counts.failed === 1);
+    equal((await json("jobs", "retry", "shop/shipments", "--failed")).changed, 1);
+    equal(shipments.get("o-1")?.state, "blocked");
+    await worker.close();
   });
 
   it("retries only the jobs that have one of the reasons", async () => {
@@ -306,12 +319,14 @@ describe("mosaik jobs retry --failed", () => {
 
   it("prints at most 20 reasons, as text", async () => {
     const odd = "\u001b[2J\nretried 0 jobs";
-    await failedWith("varied", [odd, odd, "__proto__", ...Array.from({ length: 30 }, (_, at) => `order ${at}`)]);
+    const given = [odd, odd, "__proto__", ...Array.from({ length: 30 }, (_, at) => `order ${at}`)];
+    await failedWith("varied", given);
     const args = ["jobs", "retry", "shop/varied", "--failed", "--dry-run"];
-    const { stdout } = await mosaik(...args);
+    const named = given.flatMap((reason) => ["--reason", reason]);
+    const { stdout } = await mosaik(...args, ...named);
     doesNotMatch(stdout, /[^\P{C}\n]|^retried/mu);
     match(stdout, /REASON\n(\d.*\n){20}and 12 with rarer reasons\na `Rejection` had ended 33 of them/);
-    const { reasons, unlisted } = await json(...args);
+    const { reasons, unlisted } = await json(...args, ...named);
     deepEqual([reasons.length, reasons[0].reason, unlisted], [20, odd, 12]);
     const unmatched = (await mosaik(...args, "--reason", `${odd}!`)).stdout;
     doesNotMatch(unmatched, /[^\P{C}\n]|^retried/mu);

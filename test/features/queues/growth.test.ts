@@ -220,7 +220,7 @@ local("a deploy that lowers the counts drops the jobs beyond them, and `run` wor
     throws(() => defineQueue("jobs", { keepDoneCount }), { code: "bad-option" });
 });
 
-local("clear with olderThanMs counts from a job's end, or from when it was added", async (shop) => {
+local("clear with olderThanMs deletes only ended jobs, unless its state names others", async (shop) => {
   const queue = shop.collection(defineQueue<number>("jobs"));
   queue.work(({ value }) => (value === 1 ? undefined : fail()), { concurrency: 100 });
   await queue.addMany(times(300, (value) => ({ value })));
@@ -230,7 +230,10 @@ local("clear with olderThanMs counts from a job's end, or from when it was added
   await queue.add(0, { id: "new", delayMs: 600_000 });
   equal(await queue.clear({ state: "failed", olderThanMs: 30_000 }), 299);
   deepEqual(countsOf(queue), { delayed: 2, done: 1, failed: 1 });
-  equal(await queue.clear({ olderThanMs: 30_000 }), 2);
+  equal(await queue.clear({ olderThanMs: 30_000 }), 1);
+  for (const unset of [{ olderThanMs: undefined }, { state: undefined }])
+    await rejects(queue.clear(unset), { code: "bad-option", message: /is undefined, which would delete every job/ });
+  equal(await queue.clear({ state: "delayed", olderThanMs: 30_000 }), 1);
   deepEqual([idsOf(queue, "delayed"), idsOf(queue, "failed")], [["new"], ["fails-late"]]);
   const clearing = queue.clear({ state: "failed", olderThanMs: 0 });
   await queue.pause();
@@ -238,7 +241,7 @@ local("clear with olderThanMs counts from a job's end, or from when it was added
   await rejects(queue.clear({ olderThanMs: -1 }), { code: "bad-option" });
 });
 
-for (const options of [{}, { olderThanMs: 0 }]) {
+for (const options of [{}, { state: "waiting", olderThanMs: 0 }] as const) {
   scenario(`clear(${JSON.stringify(options)}) reports the jobs that it has deleted before it failed`, async (nodes) => {
     const group = await voter(nodes, "ada");
     const queue = group.collection(defineQueue<number>("jobs"));

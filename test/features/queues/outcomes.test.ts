@@ -204,21 +204,24 @@ local("14: a running job that is replaced twice runs once more, with the last va
   deepEqual([held.values, summary(chores, "x")], [["first", "third"], "done 1"]);
 });
 
-local("26: a job starts although one that it waits for has failed, and sees the failure", async (shop) => {
-  const parts = shop.collection(defineQueue<string>("parts", { keepDoneMs: 0, keepFailedMs: 0 }));
-  const joins = shop.collection(defineQueue<null, string[]>("joins"));
-  const ids = ["good", "bad", "cancelled", "deleted"];
-  await parts.addMany(ids.map((id) => ({ id, value: id })));
-  const joined = joins.run(null, { after: [...ids, "unknown"].map((id) => ({ queue: "parts", id })) });
-  await Promise.all([parts.cancel("cancelled"), parts.delete("deleted")]);
-  deepEqual(countsOf(joins), { blocked: 1 });
-  parts.work(({ id }) => (id === "bad" ? Promise.reject(new Rejection("broken")) : undefined));
-  await shop.advance(60_000);
-  joins.work(({ after }) => after.map(({ id }) => summary(parts, id)));
-  deepEqual(await joined, ["done 1", "failed 1 broken", "cancelled 0 cancelled", "absent", "absent"]);
-  await shop.advance(1_000);
-  deepEqual(countsOf(parts), {});
-});
+local(
+  "26: with `runAfterFailure`, a job starts although one that it waits for has failed, and sees the failure",
+  async (shop) => {
+    const parts = shop.collection(defineQueue<string>("parts", { keepDoneMs: 0, keepFailedMs: 0 }));
+    const joins = shop.collection(defineQueue<null, string[]>("joins"));
+    const ids = ["good", "bad", "cancelled", "deleted"];
+    await parts.addMany(ids.map((id) => ({ id, value: id })));
+    const joined = joins.run(null, { after: [...ids, "unknown"].map((id) => ({ queue: "parts", id })) });
+    await Promise.all([parts.cancel("cancelled"), parts.delete("deleted")]);
+    deepEqual(countsOf(joins), { blocked: 1 });
+    parts.work(({ id }) => (id === "bad" ? Promise.reject(new Rejection("broken")) : undefined));
+    await shop.advance(60_000);
+    joins.work(({ after }) => after.map(({ id }) => summary(parts, id)), { runAfterFailure: true });
+    deepEqual(await joined, ["done 1", "failed 1 broken", "cancelled 0 cancelled", "absent", "absent"]);
+    await shop.advance(1_000);
+    deepEqual(countsOf(parts), {});
+  },
+);
 
 local("done jobs are kept for an hour, and failed jobs longer", async (shop) => {
   const chores = shop.collection(Chores);

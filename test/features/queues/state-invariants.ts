@@ -130,10 +130,25 @@ function checkEdges(state: CollectionsState, queue: QueueCollection, jobs: reado
     ok(parent !== undefined && !(isOpen && parent.hasEnded), "an edge has a job, and is closed once that has ended");
     const waiting = queueIn(state, child.queue)?.entries.get(child.id);
     const isNamed = waiting?.after.some((name) => name.queue === queue.name && name.id === id);
-    deepEqual([waiting?.hasEnded, isNamed], [false, true], "an edge belongs to an open job that names it");
+    const mayRun = waiting?.hasEnded === false || (state.version >= 6 && waiting?.state === "failed" && !isOpen);
+    deepEqual([mayRun, isNamed], [true, true], "an edge belongs to an open or failed job that names it");
   }
-  const open = queuesOf(state).flatMap(({ indexes }) => [...indexes.edges.capture()].filter(({ isOpen }) => isOpen));
+  for (const { id, child, isOpen } of queue.indexes.weakEdges.capture()) {
+    const [parent, job] = [queue.entries.get(id), queueIn(state, child.queue)?.entries.get(child.id)];
+    ok(parent !== undefined && parent.state !== "done", "a weak edge has a job that has not succeeded");
+    const isNamed = job?.failedAfter?.some((at) => job.after[at]?.queue === queue.name && job.after[at].id === id);
+    deepEqual(
+      [job?.state, isNamed],
+      [isOpen ? "blocked" : "failed", true],
+      "a weak edge belongs to a job that it failed",
+    );
+  }
+  const open = queuesOf(state).flatMap((one) => recordsOf(one, "edge").filter(({ isOpen }) => isOpen));
   for (const job of jobs) {
+    ok(
+      job.failedAfter === undefined || (state.version >= 6 && job.failedAfter.length > 0),
+      "`failedAfter` is not empty",
+    );
     equal(job.blockers, open.filter(({ child }) => child.queue === queue.name && child.id === job.id).length);
     equal(job.state === "blocked", job.blockers > 0, "a job is blocked while it has blockers");
   }

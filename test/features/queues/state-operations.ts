@@ -53,6 +53,7 @@ export class RandomOperations {
       [5, (name) => q.retryInQueue(name, this.#id())],
       [3, (name) => q.deleteInQueue(name, this.#id())],
       [1, (name) => q.clearQueue(name, chance.pick([undefined, ...q.JOB_STATES]))],
+      [1, (name) => q.editInQueue(name, this.#id(), { type: "unblock" }, 0)],
       [1, (name) => q.pauseQueue(name, chance.isOneIn(4))],
       [2, (name) => q.endWait(name, this.#id(), chance.pick(["1", "2"]))],
       [2, (name) => expire(name, KIND.queue, chance.pick(["wall", "group", "other", 1, 2, 0.5, 1n]))],
@@ -177,7 +178,7 @@ export class RandomOperations {
     return { keepCounts, keepDoneMs: this.#duration(), keepFailedMs: this.#duration(), bytesMax: this.#bytesMax() };
   }
   #failure(): q.StoredFailure {
-    return { reason: "error", detail: this.#value() };
+    return { reason: this.#chance.pick(["error", q.DEPENDENCY_FAILED]), detail: this.#value() };
   }
   /** The token or version that is valid now, or else one that is stale or is assigned by the next command. */
   #token(valid: number | undefined): number {

@@ -182,7 +182,7 @@ function play(seed: number, version: number): void {
 
 test("the state of queues stays consistent under random commands", () => {
   for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++)
-    for (const version of [2, 3]) play(FIRST_SEED - 1 + seed, version);
+    for (const version of [2, 3, 6]) play(FIRST_SEED - 1 + seed, version);
 });
 
 // Few seeds reach the following cases.

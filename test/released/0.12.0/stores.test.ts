@@ -41,11 +41,13 @@ async function assertJobs(nodes: Nodes, { steps }: Market): Promise<void> {
   steps.work(run, { concurrency: 10 });
   await nodes.sleep(30_000);
   deepEqual(runs.map(({ id }) => id).sort(), [
-    ...["after broken", "after broken later", "after built", "after pending"],
+    ...["after built", "after pending"],
     ...["broken later", "first", "pending", "second", "third"],
   ]);
   const startOf = (id: string): number => Number(runs.find((one) => one.id === id)?.atMs);
-  for (const id of ["pending", "broken later"]) ok(startOf(`after ${id}`) - startOf(id) >= 1_000, id);
+  ok(startOf("after pending") - startOf("pending") >= 1_000);
+  for (const id of ["after broken", "after broken later"])
+    deepEqual(steps.get(id)?.failure?.reason, "dependency-failed");
   ok(startOf("second") - startOf("first") > 4_900 && startOf("third") - startOf("second") > 4_900);
 }
 

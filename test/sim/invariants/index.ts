@@ -151,7 +151,7 @@ export type JobInvariantName =
   | "job-neighbors"
   /** Only jobs with different keys overtake each other, and a deploy that removes a key's rate lets its jobs start. */
   | "job-fairness"
-  /** A job starts only after all jobs of its `after` have ended. */
+  /** A job starts only after all jobs of its `after` are done, or with `runAfterFailure`, have ended. */
   | "job-after";
 
 /** Names of the invariants of scaling. */

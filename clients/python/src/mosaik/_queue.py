@@ -110,11 +110,15 @@ class Queue(Collection, Generic[V]):
         lease: float = 15,
         grace: float = 25,
         attempt_timeout: float | None = None,
+        run_after_failure: bool = False,
     ) -> Worker[V]:
         """Call `run` on the result. What `handler` returns is the job's result, and if it raises, the job is retried.
 
         The group reassigns the jobs after `lease` seconds without contact. At shutdown, jobs get `grace` seconds.
         An attempt fails after `attempt_timeout` seconds. Each handler gets a copy of the caller's context variables.
         `attempts` defaults to 5. A run that a deploy refuses uses one only if the job or the worker states `attempts`.
+        A job fails without running if a job in its `after` did not succeed, unless `run_after_failure` is set.
         """
-        return Worker(self._connection, self.name, handler, concurrency, attempts, lease, grace, attempt_timeout)
+        return Worker(
+            self._connection, self.name, handler, concurrency, attempts, lease, grace, attempt_timeout, run_after_failure
+        )

@@ -17,7 +17,7 @@ import {
 
 // The parts that operations and snapshots share. Every function that reads throws `DecodeError`.
 
-const SPEC = { lane: 1, priority: 2, due: 4, after: 8, extras: 16, idempotencyKey: 32 } as const;
+const SPEC = { lane: 1, priority: 2, due: 4, after: 8, extras: 16, idempotencyKey: 32, runAfterFailure: 64 } as const;
 
 export function readId(reader: ByteReader): string {
   const length = reader.varint(LIMITS.collectionKeyBytesMax);
@@ -54,7 +54,8 @@ export function writeSpec(writer: ByteWriter, spec: JobSpec): void {
     (dueAtMs === 0 ? 0 : SPEC.due) |
     (after.length === 0 ? 0 : SPEC.after) |
     (extras === undefined ? 0 : SPEC.extras) |
-    (extras?.idempotencyKey === undefined ? 0 : SPEC.idempotencyKey);
+    (extras?.idempotencyKey === undefined ? 0 : SPEC.idempotencyKey) |
+    (extras?.runAfterFailure === true ? SPEC.runAfterFailure : 0);
   writer.u8(flags).text(id).latin1(value);
   if (lane !== undefined) writer.text(lane);
   if (priority !== 0) writer.float64(priority);
@@ -73,7 +74,7 @@ export function writeSpec(writer: ByteWriter, spec: JobSpec): void {
 
 export function readSpec(reader: ByteReader): JobSpec {
   const flags = reader.u8();
-  const lastFlag = flags & SPEC.extras ? SPEC.idempotencyKey : SPEC.extras;
+  const lastFlag = flags & SPEC.extras ? SPEC.runAfterFailure : SPEC.extras;
   if (flags >= 2 * lastFlag) throw new DecodeError("unknown job flag");
   return {
     id: readId(reader),
@@ -90,8 +91,11 @@ function readExtras(reader: ByteReader, flags: number): JobExtras {
   const [attempts, backoff] = [reader.varint(), reader.varint(LIFETIME_MS_MAX + 1)];
   const [traceparent, tracestate] = [reader.latin1(LIMITS.jobTraceBytesMax), reader.latin1(LIMITS.jobTraceBytesMax)];
   const backoffMs = backoff === 0 ? undefined : backoff - 1;
-  if ((flags & SPEC.idempotencyKey) === 0) return { attempts, backoffMs, traceparent, tracestate };
-  return { attempts, backoffMs, traceparent, tracestate, idempotencyKey: reader.latin1(IDEMPOTENCY_KEY_LENGTH) };
+  const extras =
+    flags & SPEC.idempotencyKey
+      ? { attempts, backoffMs, traceparent, tracestate, idempotencyKey: reader.latin1(IDEMPOTENCY_KEY_LENGTH) }
+      : { attempts, backoffMs, traceparent, tracestate };
+  return flags & SPEC.runAfterFailure ? { ...extras, runAfterFailure: true } : extras;
 }
 
 /** An upper bound of what `writeSpec` writes. */

@@ -10,6 +10,7 @@ export {
   WORKER_LOST,
 } from "./attempts.ts";
 export { QueueCollection, queueIn } from "./collection.ts";
+export { DEPENDENCY_FAILED, failedParentOf } from "./dependencies.ts";
 export { encodedSpecBytesMax } from "./field-codecs.ts";
 export { CANCELLED } from "./job-lifecycle.ts";
 export * from "./job-operations.ts";

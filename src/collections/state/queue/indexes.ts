@@ -77,7 +77,9 @@ export interface QueueIndexes {
   readonly waiters: SortedIndex<WaiterRecord>;
   /** The waiters whose job has ended. */
   readonly outcomes: SortedIndex<WaiterRecord>;
+  /** The edges that keep their job. */
   readonly edges: SortedIndex<EdgeRecord>;
+  readonly weakEdges: SortedIndex<EdgeRecord>;
   readonly marks: SortedIndex<MarkRecord>;
 }
 
@@ -102,6 +104,7 @@ export function newIndexes(): QueueIndexes {
     waiters: new SortedIndex<WaiterRecord>(byCaller),
     outcomes: new SortedIndex(byOutcomeTime),
     edges: new SortedIndex<EdgeRecord>(byChild),
+    weakEdges: new SortedIndex<EdgeRecord>(byChild),
     marks: new SortedIndex<MarkRecord>(byName),
   };
 }

@@ -1,5 +1,15 @@
+import {
+  blockChildrenAgain,
+  dropJob,
+  isFailedByParent,
+  linkParents,
+  place,
+  releaseParents,
+  setFailedAfter,
+  updateChildren,
+} from "./dependencies.ts";
 import type { QueueEdit } from "./edit.ts";
-import { JobDraft, type JobRecord, type JobSpec, type Retention, type StoredFailure } from "./records.ts";
+import { JobDraft, type JobRecord, type JobSpec, NO_PLACE, type Retention, type StoredFailure } from "./records.ts";
 
 // How a job enters the queue, ends and leaves it.
 
@@ -33,6 +43,7 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
   const job = newJob(edit, spec);
   job.after = known.after;
   job.blockers = known.blockers;
+  if (known.failedAfter !== undefined) job.failedAfter = known.failedAfter;
   stamp(edit, job);
   // Otherwise a job that is replaced often would never get its turn.
   if (job.state === "waiting" && known.holdsPlace && known.lane === job.lane) job.order = known.order;
@@ -43,7 +54,8 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
 export function restartJob(edit: QueueEdit, known: JobRecord): void {
   const { id, value, lane, priority, after, progress, serial, extras } = known;
   const dueAtMs = dueAtOnRetry(edit, known);
-  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs, serial, extras }));
+  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs, serial, extras }), true);
+  blockChildrenAgain(edit, id);
 }
 
 /** Ends the delay of a job. */
@@ -66,6 +78,7 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
 export function requeue(edit: QueueEdit, job: JobDraft, holdsPlace: boolean): void {
   if (!holdsPlace) job.order = edit.nextOrder();
   else if (edit.store.version >= 3) job.retryOrder = edit.nextOrder();
+  if (job.retryOrder === NO_PLACE) job.retryOrder = job.order;
 }
 
 /**
@@ -90,6 +103,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   job.wakeAtMs = store.nowMs + (ending.state === "failed" ? keep.keepFailedMs : keep.keepDoneMs);
   job.blockers = 0;
   job.next = undefined;
+  if (!isFailedByParent(job)) setFailedAfter(edit, job, []);
   if (ending.state === "cancelled" && known.next !== undefined) {
     // A later `retry` must run the latest value, with its own idempotency key.
     ({ value: job.value, lane: job.lane, priority: job.priority, extras: job.extras } = known.next);
@@ -102,8 +116,8 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
     const { id, caller } = waiter;
     edit.put(waiter, { type: "waiter", id, caller, dueMs: store.timeMs + OUTCOME_MS, result, failure });
   }
-  releaseParents(edit, job);
-  unblockChildren(edit, job.id);
+  releaseParents(edit, job, job.state === "failed" && store.version >= 6);
+  updateChildren(edit, job);
   if (known.next === undefined || ending.state === "cancelled") return job;
   enter(edit, job, newJob(edit, known.next));
   return undefined;
@@ -113,7 +127,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
 export function deleteJob(edit: QueueEdit, known: JobRecord): void {
   const job = known.hasEnded ? known : endJob(edit, known, { state: "cancelled", failure: CANCELLED }, KEEP_NOTHING);
   for (const edge of edit.queue.edgesOf(known.id)) edit.put(edge, undefined);
-  edit.putJob(job, undefined);
+  dropJob(edit, job as JobRecord);
 }
 
 const KEEP_NOTHING: Retention = { keepDoneMs: 0, keepFailedMs: 0, bytesMax: 0 };
@@ -133,16 +147,9 @@ function serialOf({ store }: QueueEdit): number {
  * @param ended - the job that had this id before. A job that is added can only wait for earlier ones, so there are no
  * cycles
  */
-function enter(edit: QueueEdit, ended: JobRecord | undefined, job: JobDraft): void {
-  const child = job.after.length === 0 ? undefined : { queue: edit.queue.name, id: job.id };
-  for (const { queue, id } of job.after) {
-    const other = edit.of(queue);
-    const parent = other?.queue.entries.get(id);
-    if (other === undefined || parent === undefined || child === undefined) continue;
-    if (other.queue.edge(id, child) !== undefined) continue;
-    other.put(undefined, { type: "edge", id: parent.id, child, isOpen: !parent.hasEnded });
-    if (!parent.hasEnded) job.blockers++;
-  }
+function enter(edit: QueueEdit, ended: JobRecord | undefined, job: JobDraft, isRetry = false): void {
+  if (ended?.state === "failed") releaseParents(edit, ended);
+  linkParents(edit, job, isRetry ? ended : undefined);
   stamp(edit, job);
   edit.putJob(ended, job);
 }
@@ -153,36 +160,4 @@ function stamp(edit: QueueEdit, job: JobDraft): void {
   job.addedAtMs = nowMs;
   job.dueAtMs ||= nowMs;
   place(edit, job);
-}
-
-/** Only the leader's clock ends a delay, so a job that had one is delayed even if its time seems to have passed. */
-function place(edit: QueueEdit, job: JobDraft): void {
-  job.state = job.blockers > 0 ? "blocked" : job.dueAtMs > job.addedAtMs ? "delayed" : "waiting";
-  job.wakeAtMs = job.state === "delayed" ? job.dueAtMs : 0;
-  job.order = edit.nextOrder();
-}
-
-function releaseParents(edit: QueueEdit, job: JobRecord): void {
-  for (const { queue, id } of job.after) {
-    const other = edit.of(queue);
-    const edge = other?.queue.edge(id, { queue: edit.queue.name, id: job.id });
-    if (edge !== undefined) other?.put(edge, undefined);
-  }
-}
-
-function unblockChildren(edit: QueueEdit, id: string): void {
-  const edges = edit.queue.edgesOf(id);
-  if (edges.length === 0) return;
-  const children = edges.flatMap((edge) => {
-    const other = edge.isOpen ? edit.of(edge.child.queue) : undefined;
-    const known = other?.queue.entries.get(edge.child.id);
-    return other === undefined || known === undefined ? [] : [{ edge, other, known }];
-  });
-  // Jobs that become due together start in the order in which they were added.
-  for (const { edge, other, known } of children.sort((a, b) => a.known.order - b.known.order)) {
-    edit.put(edge, { type: "edge", id, child: edge.child, isOpen: false });
-    const job = new JobDraft(known);
-    if (--job.blockers === 0) place(other, job);
-    other.putJob(known, job);
-  }
 }

@@ -3,6 +3,7 @@ import type { Key } from "../../keys.ts";
 import type { Store } from "../store.ts";
 import { removeWorker } from "./attempts.ts";
 import { ALARM, QueueCollection } from "./collection.ts";
+import { dropJob } from "./dependencies.ts";
 import { QueueEdit } from "./edit.ts";
 import { laneDueMs } from "./indexes.ts";
 import { makeDue } from "./job-lifecycle.ts";
@@ -42,7 +43,7 @@ function onWallTime(edit: QueueEdit): void {
   const isDue = ({ wakeAtMs }: JobRecord): boolean => wakeAtMs <= edit.store.nowMs;
   for (const job of delayed.leading(isDue, LIMITS.jobsPerCommandMax)) makeDue(edit, job);
   for (const ended of [finished, failures])
-    for (const job of ended.leading(isDue, LIMITS.jobsPerCommandMax)) edit.putJob(job, undefined);
+    for (const job of ended.leading(isDue, LIMITS.jobsPerCommandMax)) dropJob(edit, job);
 }
 
 function onGroupTime(edit: QueueEdit): void {
@@ -74,7 +75,8 @@ export function dropBeyondCounts(edit: QueueEdit, counts: KeepCounts | undefined
     const oldest = isDone ? olderOf(done.first, cancelled.first) : (failed.first as JobRecord);
     // The other two indexes have only the jobs that may be dropped, but their order depends on the clocks and retention
     // of the workers.
-    edit.putJob(queue.edgesOf(oldest.id, 1).length === 0 ? oldest : (isDone ? finished : failures).first, undefined);
+    const isKept = queue.edgesOf(oldest.id, 1).length > 0;
+    dropJob(edit, isKept ? ((isDone ? finished : failures).first as JobRecord) : oldest);
   }
 }
 
@@ -126,5 +128,5 @@ function byFinishedBytes(a: QueueCollection, b: QueueCollection): number {
 }
 
 function shrink(edit: QueueEdit, bytes: number): void {
-  while (edit.queue.finishedBytes > bytes) edit.putJob(edit.queue.indexes.finished.first, undefined);
+  while (edit.queue.finishedBytes > bytes) dropJob(edit, edit.queue.indexes.finished.first as JobRecord);
 }

@@ -29,6 +29,8 @@ export interface JobExtras {
   readonly tracestate: string;
   /** Only a job from an outbox stores its key. Since version 5. */
   readonly idempotencyKey?: string | undefined;
+  /** Since version 6. */
+  readonly runAfterFailure?: true;
 }
 
 export const IDEMPOTENCY_KEY_LENGTH = 32;
@@ -63,6 +65,9 @@ export interface StoredAttempt {
   readonly startedAtMs: number;
 }
 
+/** The `retryOrder` of a delayed job that lets the later jobs with its key pass. Since version 6. */
+export const NO_PLACE = 0;
+
 /** A job that is still being built. It is a class, because a spread would triple its memory. */
 export class JobDraft implements JobSpec {
   id: string;
@@ -73,8 +78,8 @@ export class JobDraft implements JobSpec {
   after: readonly JobName[];
   state: JobState;
   /**
-   * Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job with a key keeps it while it
-   * is retried.
+   * Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job that holds its place keeps it
+   * while it is retried.
    */
   order: number;
   position: number;
@@ -104,6 +109,11 @@ export class JobDraft implements JobSpec {
    * again. Since version 3.
    */
   declare retryOrder?: number;
+  /**
+   * The indexes in `after` of the jobs that did not succeed, even if they are gone. Never empty. An ended job keeps them
+   * only if they have failed it. Since version 6.
+   */
+  declare failedAfter?: readonly number[];
 
   constructor(from: JobSpec & Partial<JobRecord>) {
     this.id = from.id;
@@ -128,6 +138,7 @@ export class JobDraft implements JobSpec {
     this.next = from.next;
     if (from.extras !== undefined) this.extras = from.extras;
     if (from.retryOrder !== undefined) this.retryOrder = from.retryOrder;
+    if (from.failedAfter !== undefined) this.failedAfter = from.failedAfter;
   }
 
   get type(): "job" {
@@ -146,7 +157,8 @@ export class JobDraft implements JobSpec {
   /** Later jobs with its key must wait for it. */
   get holdsPlace(): boolean {
     if (this.lane === undefined) return this.state === "waiting";
-    return this.state === "waiting" || (this.state === "delayed" && this.attempt !== undefined);
+    if (this.state === "delayed") return this.attempt !== undefined && this.retryOrder !== NO_PLACE;
+    return this.state === "waiting";
   }
 
   isRunningAs(token: number): boolean {
@@ -258,7 +270,7 @@ export interface WaiterRecord {
 
 /**
  * The job `child` names the job `id` in its `after`. The record is in the queue of `id`, and keeps that job until
- * `child` has ended.
+ * `child` has ended. Since version 6, a failed `child` still keeps the jobs that are done.
  */
 export interface EdgeRecord {
   readonly type: "edge";
@@ -266,6 +278,11 @@ export interface EdgeRecord {
   readonly child: JobName;
   /** The child is still waiting for it. */
   readonly isOpen: boolean;
+  /**
+   * The job has failed `child`, which only needs to know whether a retry succeeds. Such an edge does not keep the job.
+   * Since version 6.
+   */
+  readonly isWeak: boolean;
 }
 
 /** How far a schedule has come, or which list the queue follows. The list itself knows how far. */

@@ -76,7 +76,18 @@ function seenOf(job: Info) {
   };
 }
 
-function expectedOf({ tick, retryTick, after, keeps, awaits, replacement, wakeAtMs, ...job }: ModelJob) {
+function expectedOf({
+  tick,
+  retryTick,
+  after,
+  keeps,
+  awaits,
+  failed,
+  givesWay,
+  replacement,
+  wakeAtMs,
+  ...job
+}: ModelJob) {
   return { ...job, dueAtMs: job.state === "delayed" ? wakeAtMs : job.dueAtMs };
 }
 
@@ -223,7 +234,7 @@ class Run {
   async #clear(): Promise<void> {
     const state = this.#chance.pick([undefined, ...JOB_STATES]);
     this.history.push(["clear", state]);
-    equal(await this.#queue.clear({ state }), this.#model.clear(state));
+    equal(await this.#queue.clear(state && { state }), this.#model.clear(state));
   }
 
   #changeWorkers(): void {
@@ -248,7 +259,8 @@ class Run {
     this.history.push(["work", { concurrency, timeoutMs }]);
     const handle = this.#queue.work(
       (job) => new Promise((resolve, reject) => this.#started.push({ job, worker, resolve, reject })),
-      { concurrency, attempts, backoffMs, attemptTimeoutMs: timeoutMs, leaseMs: LEASE_MS },
+      // The model sees only the starts that call a handler.
+      { concurrency, attempts, backoffMs, attemptTimeoutMs: timeoutMs, leaseMs: LEASE_MS, runAfterFailure: true },
     );
     const worker: Worker = { handle, concurrency, timeoutMs, isClosing: false };
     this.#workers.push(worker);
@@ -313,6 +325,8 @@ class Run {
     // A timeout may put off the dropping of ended jobs by a millisecond.
     const hasTimedOut = this.#handlers.some((handler) => timesOutIn(0, handler));
     model.dropExpired((id) => hasTimedOut && this.#queue.get(id) !== undefined);
+    // So may the dropping of the failed job that has kept them.
+    model.dropExpired((id) => this.#queue.get(id) !== undefined);
     await this.#compare(hasRace);
   }
 

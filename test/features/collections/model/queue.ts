@@ -34,6 +34,10 @@ export interface ModelJob {
   /** The jobs of `after` that it keeps from being dropped, and those that it still waits for. */
   keeps: string[];
   awaits: string[];
+  /** The jobs of `after` that did not succeed. */
+  failed: string[];
+  /** It waits for its retry behind the later jobs with its key. */
+  givesWay?: boolean | undefined;
   replacement: readonly [number, JobOptions] | undefined;
 }
 
@@ -51,7 +55,8 @@ export type Outcome = { readonly result: number | undefined } | { readonly reaso
 
 const hasEnded = (job: ModelJob): boolean => job.endedAtMs !== undefined;
 const holdsPlace = (job: ModelJob): boolean =>
-  job.state === "waiting" || (job.state === "delayed" && job.startedAtMs !== undefined && job.key !== undefined);
+  job.state === "waiting" ||
+  (job.state === "delayed" && job.startedAtMs !== undefined && job.key !== undefined && !job.givesWay);
 
 export class QueueModel {
   jobs: ModelJob[] = [];
@@ -118,6 +123,8 @@ export class QueueModel {
       const after = job.after.map((one) => ({ queue: "", id: one }));
       const at = new Date(job.startedAtMs === undefined ? Math.min(job.dueAtMs, this.nowMs) : job.dueAtMs);
       this.#enter(id, job.value, { key: job.key, priority: job.priority, after, at }).progress = job.progress;
+      for (const { awaits, keeps, failed } of this.inState("blocked"))
+        if (failed.includes(id) && keeps.includes(id) && !awaits.includes(id)) awaits.push(id);
     } else return false;
     return true;
   }
@@ -252,7 +259,17 @@ export class QueueModel {
     const after = options.after?.map((name) => name.id) ?? [];
     const keeps = after.filter((one) => this.get(one) !== undefined);
     const awaits = keeps.filter((one) => !hasEnded(this.get(one) as ModelJob));
-    const job: ModelJob = { id, state: "waiting", tick: 0, after, keeps, awaits, ...this.#fresh(value, options) };
+    const failed = keeps.filter((one) => one !== id && !awaits.includes(one) && this.get(one)?.state !== "done");
+    const job: ModelJob = {
+      id,
+      state: "waiting",
+      tick: 0,
+      after,
+      keeps,
+      awaits,
+      failed,
+      ...this.#fresh(value, options),
+    };
     this.jobs = [...this.jobs.filter((other) => other.id !== id), job];
     this.#place(job);
     return job;
@@ -276,21 +293,26 @@ export class QueueModel {
 
   #makeDue(job: ModelJob): void {
     if (holdsPlace(job)) job.retryTick = ++this.#tick;
-    else job.tick = ++this.#tick;
+    else Object.assign(job, { tick: ++this.#tick, retryTick: undefined });
     job.state = "waiting";
   }
 
   #putBack(job: ModelJob, delayMs: number | undefined): void {
     if (job.replacement !== undefined) return this.#replace(job, ...job.replacement);
     Object.assign(job, { state: delayMs ? "delayed" : "waiting", wakeAtMs: this.nowMs + (delayMs ?? 0) });
-    if (delayMs === 0) job[job.key === undefined ? "tick" : "retryTick"] = ++this.#tick;
+    if (delayMs !== 0) return;
+    if (job.key === undefined || job.givesWay) Object.assign(job, { tick: ++this.#tick, retryTick: undefined });
+    else job.retryTick = ++this.#tick;
   }
 
   #end(job: ModelJob, state: JobState, outcome: Outcome): void {
-    Object.assign(job, { state, endedAtMs: this.nowMs, tick: ++this.#tick, keeps: [], awaits: [] }, outcome);
+    const keeps = state === "failed" ? job.keeps.filter((id) => this.get(id)?.state === "done") : [];
+    Object.assign(job, { state, endedAtMs: this.nowMs, tick: ++this.#tick, keeps, awaits: [] }, outcome);
     this.#noteKeys();
     for (const run of this.runs) if (run.id === job.id) run.outcome ??= outcome;
     for (const child of this.inState("blocked")) {
+      if (state !== "done" && child.awaits.includes(job.id)) child.failed.push(job.id);
+      if (state === "done" && child.keeps.includes(job.id)) child.failed = child.failed.filter((id) => id !== job.id);
       child.awaits = child.awaits.filter((id) => id !== job.id);
       if (child.awaits.length === 0) this.#place(child);
     }

@@ -26,7 +26,7 @@ scenario("each kind of end is reported once, and leaves nothing behind", async (
   await charges.delete("deleted");
   await charges.clear({ state: "delayed" });
   const expected = ["plain: paid", "declined: declined", "down: error", "cancelled: cancelled", "deleted: deleted"];
-  deepEqual(await ends(10_000), [...expected, "cleared: deleted", "blocked: paid"]);
+  deepEqual(await ends(10_000), [...expected, "cleared: deleted", "blocked: dependency-failed"]);
   deepEqual(seen[0], { id: "first", value: "plain", ok: true, result: "paid" });
   deepEqual([seen.length, reports(), Object.values(charges.counts).filter(Boolean)], [9, 0, []]);
   const rejections = nodes.log.filter(({ message }) => message === "the command of `onEnd` was rejected");

@@ -20,6 +20,8 @@ export interface Sent {
   position: number | undefined;
   /** The calls of `cancel` that may have had an effect. */
   cancels: number;
+  /** The jobs of its `after` that must succeed, by their names here. */
+  needs: readonly string[];
 }
 
 /** The result of a job, or the reason why it has none. Undefined until it has ended. */
@@ -43,12 +45,16 @@ export class Ledger {
   readonly #answers = new Map<string, string>();
   readonly #finished = new Set<string>();
 
-  constructor(plan: JobsPlan) {
+  /** @param isMixed - some members run the previous release, whose workers run a job after a failed one */
+  constructor(
+    plan: JobsPlan,
+    readonly isMixed: boolean,
+  ) {
     this.#plan = plan;
   }
 
   send(queue: QueueName, value: number): Sent {
-    const sent: Sent = { queue, value, outcome: "unknown", position: undefined, cancels: 0 };
+    const sent: Sent = { queue, value, outcome: "unknown", position: undefined, cancels: 0, needs: [] };
     this.sent.set(`${queue} ${value}`, sent);
     return sent;
   }
@@ -66,7 +72,8 @@ export class Ledger {
       );
     for (const parent of job.after) {
       const found = queueOf(home, this.#plan, parent.queue as QueueName).get(parent.id);
-      if (endingOf(found) === undefined)
+      const isNeeded = !this.isMixed && this.sent.get(name)?.needs.includes(`${parent.queue} ${parent.id}`) === true;
+      if (isNeeded ? found?.state !== "done" : endingOf(found) === undefined)
         throw new RunViolation(
           "job-after",
           `${name} started while ${parent.queue} ${parent.id} was ${found?.state ?? "missing"}`,
@@ -134,7 +141,7 @@ export class Ledger {
       if (!finishes.has(name))
         throw new RunViolation("job-finish-once", `\`finish\` of ${name} resolved, but its write is missing`);
     const jobs = this.#endedJobs(home);
-    for (const [name, sent] of this.sent) this.#judgeJob(name, sent, jobs.get(name), finishes.has(name));
+    for (const [name, sent] of this.sent) this.#judgeJob(name, sent, jobs, finishes.has(name));
     for (const queue of ["orders", "feed"] as const) if (isSerial(queue)) this.#judgeOrder(queue);
   }
 
@@ -155,7 +162,8 @@ export class Ledger {
     return jobs;
   }
 
-  #judgeJob(name: string, sent: Sent, job: TestJobInfo | undefined, hasFinished: boolean): void {
+  #judgeJob(name: string, sent: Sent, jobs: ReadonlyMap<string, TestJobInfo>, hasFinished: boolean): void {
+    const job = jobs.get(name);
     const [ending, answer] = [endingOf(job), this.#answers.get(name)];
     const outcome = sent.queue === "feed" && isSkipped(sent.value) ? "failed" : sent.outcome;
     if (outcome === (job === undefined ? "ok" : "failed")) {
@@ -171,7 +179,8 @@ export class Ledger {
     const isEarned = isRejected(sent.value)
       ? ending === "rejected"
       : this.#offered.has(ending) && ending.includes(` ${name} `);
-    if (!isEarned && !(ending === "cancelled" && sent.cancels > 0))
+    const lacksParent = ending === "dependency-failed" && sent.needs.some((one) => jobs.get(one)?.state !== "done");
+    if (!isEarned && !lacksParent && !(ending === "cancelled" && sent.cancels > 0))
       throw new RunViolation("job-runs", `no handler that held ${name} gave it this outcome: ${ending}`);
     if (answer !== undefined && answer !== ending)
       throw new RunViolation("job-results", `\`run\` of ${name} got "${answer}", but the job ended as: ${ending}`);

@@ -1,0 +1,56 @@
+import { deepEqual, equal, rejects } from "node:assert/strict";
+import { isRejectedJob } from "../../../src/collections/index.ts";
+import { defineQueue, type JobFailure, Rejection } from "../../../src/index.ts";
+import { Jobs } from "../client/setup.ts";
+import { summary } from "../queues/setup.ts";
+import { parity } from "./kit.ts";
+
+const Charges = defineQueue<string, unknown>("charges");
+const after = [{ queue: "charges", id: "o-1" }];
+
+parity(
+  "a job fails without running if its `after` has failed, and a retry waits for that job",
+  async (from, { group, soon, sleep }) => {
+    const [charges, jobs, stored] = [from.collection(Charges), from.collection(Jobs), group.collection(Jobs)];
+    const calls: string[] = [];
+    let isDeclined = true;
+    await charges.add("o-1", { id: "o-1" });
+    await jobs.add("ship", { id: "ship", after });
+    await jobs.add("notify", { id: "notify", after, runAfterFailure: true });
+    charges.work(() => (isDeclined ? Promise.reject(new Rejection("card-declined")) : undefined));
+    jobs.work(({ id }) => void calls.push(id), { onFailed: () => calls.push("onFailed") });
+    await soon(() => stored.counts.failed + stored.counts.done === 2);
+    const failure = stored.get("ship")?.failure as JobFailure;
+    deepEqual([failure.reason, failure.data, isRejectedJob(failure)], ["dependency-failed", after[0], false]);
+    await jobs.retry("ship");
+    await sleep(1_000);
+    deepEqual([summary(stored, "ship"), calls], ["blocked 0", ["notify"]]);
+    isDeclined = false;
+    await charges.retry("o-1");
+    await soon(() => stored.counts.done === 2);
+    deepEqual(calls, ["notify", "ship"]);
+  },
+  [Charges],
+);
+
+parity(
+  "a worker with `runAfterFailure` runs a job whose `after` was cancelled",
+  async (from, { group, soon }) => {
+    const [charges, jobs] = [from.collection(Charges), from.collection(Jobs)];
+    await charges.add("o-1", { id: "o-1" });
+    await jobs.add("notify", { id: "notify", after });
+    await charges.cancel("o-1");
+    await rejects(jobs.add("x", { runAfterFailure: "yes" as never }), { code: "bad-option" });
+    jobs.work(() => {}, { runAfterFailure: true });
+    await soon(() => group.collection(Jobs).counts.done === 1);
+  },
+  [Charges],
+);
+
+parity("a `Rejection` with a built-in reason still counts as one", async (from, { group, soon }) => {
+  const jobs = from.collection(Jobs);
+  await jobs.add("a", { id: "a" });
+  jobs.work(() => Promise.reject(new Rejection("timeout")));
+  await soon(() => group.collection(Jobs).counts.failed === 1);
+  equal(isRejectedJob(group.collection(Jobs).get("a")?.failure as JobFailure), true);
+});
