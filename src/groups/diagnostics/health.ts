@@ -319,6 +319,14 @@ export class Health {
     problems.begin("ended", "", `${text}; ${fix}`, { isLogged: true });
   }
 
+  onConnected(connection: MemberConnection): void {
+    this.droppingLinks.onConnected(connection);
+  }
+
+  onStatus(): void {
+    this.splitBrain.logRivals();
+  }
+
   /** Notes how a connection to a member ended. */
   recordClosed(connection: MemberConnection, close: LinkClose): void {
     this.#voters.recordClosed(connection.peer, close);

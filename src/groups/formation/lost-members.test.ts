@@ -30,11 +30,11 @@ describe("an in-memory member", () => {
       (lost) => lost.recordClosed(connectionOf("ada"), goodbye),
       (lost) => lost.recordAttempt(peer("ada"), refused),
       (lost) => lost.recordAttempt(peer("ada"), taken),
-      (lost) => lost.recordStatus(connectionOf("ada", "another store")),
+      (lost) => lost.onStatus(connectionOf("ada", "another store")),
     ];
     for (const end of ends) {
       const { lost, told } = memory();
-      lost.recordStatus(connectionOf("ada"));
+      lost.onStatus(connectionOf("ada"));
       equal(lost.has(connectionOf("ada").member), false);
       end(lost);
       end(lost);
@@ -44,10 +44,10 @@ describe("an in-memory member", () => {
 
   it("is not lost after a timeout or a broken link, and a member with a disk is never lost", () => {
     const { lost } = memory();
-    lost.recordStatus(connectionOf("ada"));
+    lost.onStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), silent);
     lost.recordClosed(connectionOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
-    lost.recordStatus(connectionOf("bob", "bob", false));
+    lost.onStatus(connectionOf("bob", "bob", false));
     lost.recordClosed(connectionOf("bob"), goodbye);
     lost.recordAttempt(peer("bob"), refused);
     deepEqual(lost.all, []);
@@ -80,9 +80,9 @@ describe("an in-memory member", () => {
 
   it("is no longer lost once it reconnects", () => {
     const { lost } = memory();
-    lost.recordStatus(connectionOf("ada"));
+    lost.onStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), refused);
-    lost.recordStatus(connectionOf("ada"));
+    lost.onStatus(connectionOf("ada"));
     deepEqual(lost.all, []);
   });
 

@@ -57,8 +57,13 @@ export class LostMembers {
     return this.#seen.get(peerOf(member)) === member;
   }
 
+  onConnected(connection: MemberConnection): void {
+    this.onStatus(connection);
+    if (this.#lost.size > 0) connection.send({ type: "lost", members: this.all });
+  }
+
   /** Notes the store that a peer has. */
-  recordStatus({ peer, member, status }: MemberConnection): void {
+  onStatus({ peer, member, status }: MemberConnection): void {
     // A firewall may have refused connections on its behalf, so that it was wrongly considered lost.
     this.#lost.delete(member);
     this.#exited.delete(peer);

@@ -109,6 +109,10 @@ export class RolePermissions {
     return this.#watches[role]?.decide(shown) ?? ADMITTED;
   }
 
+  onConnected({ peer }: { readonly peer: PeerId }): void {
+    this.prepare(peer);
+  }
+
   /** Asks the validators about a peer ahead of time, so that its first command does not wait for them. */
   prepare(peer: PeerId): void {
     this.verdictOf("write", peer);

@@ -1,5 +1,6 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Role, Term } from "../../raft/index.ts";
+import type { MemberConnection } from "../peers/member-connection.ts";
 import type { RaftNode } from "./raft-node.ts";
 
 /** A member's place in its group at one moment. It never changes. */
@@ -19,10 +20,13 @@ export interface MemberView {
   readonly isClosed: boolean;
 }
 
-/** A part of a member that reacts to changes. `GroupMember.#makeParts` lists them. */
+/** A part of a member, with the events that it needs. `GroupMember.#makeParts` lists the parts. */
 export interface MemberPart {
   /** Called after every event and with the member's duties, so the view is often the same as the last one. */
-  onView(view: MemberView): void;
+  onView?(view: MemberView): void;
+  onConnected?(connection: MemberConnection): void;
+  /** A connected member has sent its status. */
+  onStatus?(connection: MemberConnection): void;
 }
 
 export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
