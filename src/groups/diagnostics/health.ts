@@ -327,8 +327,7 @@ export class Health {
     this.splitBrain.logRivals();
   }
 
-  /** Notes how a connection to a member ended. */
-  recordClosed(connection: MemberConnection, close: LinkClose): void {
+  onDisconnected(connection: MemberConnection, close: LinkClose): void {
     this.#voters.recordClosed(connection.peer, close);
     this.droppingLinks.onDisconnected(connection, close);
   }

@@ -27,7 +27,7 @@ describe("an in-memory member", () => {
 
   it("is lost after a graceful close, a refused connection, a different peer at its address, or a new store", () => {
     const ends: readonly ((lost: LostMembers) => void)[] = [
-      (lost) => lost.recordClosed(connectionOf("ada"), goodbye),
+      (lost) => lost.onDisconnected(connectionOf("ada"), goodbye),
       (lost) => lost.recordAttempt(peer("ada"), refused),
       (lost) => lost.recordAttempt(peer("ada"), taken),
       (lost) => lost.onStatus(connectionOf("ada", "another store")),
@@ -46,9 +46,9 @@ describe("an in-memory member", () => {
     const { lost } = memory();
     lost.onStatus(connectionOf("ada"));
     lost.recordAttempt(peer("ada"), silent);
-    lost.recordClosed(connectionOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
+    lost.onDisconnected(connectionOf("ada"), { ...goodbye, by: "none", code: CLOSE.unexpectedClose });
     lost.onStatus(connectionOf("bob", "bob", false));
-    lost.recordClosed(connectionOf("bob"), goodbye);
+    lost.onDisconnected(connectionOf("bob"), goodbye);
     lost.recordAttempt(peer("bob"), refused);
     deepEqual(lost.all, []);
   });

@@ -76,7 +76,7 @@ export class LostMembers {
     if (this.#seen.size > LIMITS.memberConnectionsMax) this.#seen.delete(this.#seen.keys().next().value as PeerId);
   }
 
-  recordClosed({ peer }: MemberConnection, { by, code }: LinkClose): void {
+  onDisconnected({ peer }: MemberConnection, { by, code }: LinkClose): void {
     if (by === "peer" && code === CLOSE.gracefulShutdown) this.#markLost(peer);
   }
 

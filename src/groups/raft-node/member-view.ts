@@ -1,5 +1,6 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Role, Term } from "../../raft/index.ts";
+import type { LinkClose } from "../../wire/index.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { RaftNode } from "./raft-node.ts";
 
@@ -27,6 +28,7 @@ export interface MemberPart {
   onConnected?(connection: MemberConnection): void;
   /** A connected member has sent its status. */
   onStatus?(connection: MemberConnection): void;
+  onDisconnected?(connection: MemberConnection, close: LinkClose): void;
 }
 
 export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
