@@ -17,12 +17,14 @@ type Context = Pick<MemberContext, "connections" | "isObserver" | "onChange"> &
  */
 export class UnreachableLeader {
   readonly #context: Context;
+  readonly #hasPendingCalls: () => boolean;
   /** The leader, while this observer has no connection to it. */
   #leader: PeerId | undefined;
   #waitedTicks = 0;
 
-  constructor(context: Context) {
+  constructor(context: Context, hasPendingCalls: () => boolean) {
     this.#context = context;
+    this.#hasPendingCalls = hasPendingCalls;
   }
 
   get isDetected(): boolean {
@@ -48,17 +50,12 @@ export class UnreachableLeader {
     this.#waitedTicks = 0;
   }
 
-  /**
-   * Called with the member's duties.
-   *
-   * @param waitedTicks - for how many of the last ticks a call has been pending
-   */
-  tick(waitedTicks: number): void {
+  tick(_count: number, seenCount: number): void {
     if (this.#leader === undefined) return;
     const { connections, problems, onChange } = this.#context;
     // A load balancer sends no more calls to this node, so only this dial can bring it back.
     if (this.isDetected) return connections.connectToLeader(this.#leader);
-    this.#waitedTicks += waitedTicks;
+    if (this.#hasPendingCalls()) this.#waitedTicks += seenCount;
     const { reason } = this;
     if (reason === undefined) return;
     problems.begin("unreachable", this.#leader, reason);

@@ -29,6 +29,13 @@ export interface MemberPart {
   /** A connected member has sent its status. */
   onStatus?(connection: MemberConnection): void;
   onDisconnected?(connection: MemberConnection, close: LinkClose): void;
+  /**
+   * Called with the member's duties, which may be many ticks apart.
+   *
+   * @param count - the ticks since the last call
+   * @param seenCount - those of them for which the connections and roles are known to have been as they are now
+   */
+  tick?(count: number, seenCount: number): void;
 }
 
 export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
