@@ -62,6 +62,11 @@ export class RolePermissions {
     return this.#bits;
   }
 
+  /** A verdict can change with time alone, as when a ticket expires. */
+  get needsCheck(): boolean {
+    return this.#bits !== 0;
+  }
+
   has(role: GroupRole): boolean {
     return (this.#bits & RULE_BIT[role]) !== 0;
   }

@@ -36,6 +36,8 @@ export interface MemberPart {
    * @param seenCount - those of them for which the connections and roles are known to have been as they are now
    */
   tick?(count: number, seenCount: number): void;
+  /** Something may change with time alone, so an idle member must run its duties every second. */
+  readonly needsCheck?: boolean;
 }
 
 export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
