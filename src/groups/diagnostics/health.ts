@@ -310,7 +310,7 @@ export class Health {
    *
    * @param cause - undefined after a graceful shutdown
    */
-  reportEnd(cause: MosaikError | undefined): void {
+  close(cause: MosaikError | undefined): void {
     const { problems, group } = this.#options;
     problems.forget();
     if (cause === undefined) return;

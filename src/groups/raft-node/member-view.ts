@@ -1,3 +1,4 @@
+import type { MosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId, Role, Term } from "../../raft/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
@@ -38,6 +39,8 @@ export interface MemberPart {
   tick?(count: number, seenCount: number): void;
   /** Something may change with time alone, so an idle member must run its duties every second. */
   readonly needsCheck?: boolean;
+  /** @param cause - undefined after a graceful shutdown */
+  close?(cause: MosaikError | undefined): void;
 }
 
 export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
