@@ -36,6 +36,12 @@ test("addresses", () => {
   }
 });
 
+test("every spelling of the IPv6 wildcard is the same host", () => {
+  for (const host of ["::", "::0", "0::", "0:0:0:0:0:0:0:0", "0000::0000", "::0.0.0.0"])
+    assert.deepEqual(parseAddress(`[${host}]:7000`), { host: "::", port: 7_000 }, host);
+  assert.equal(parseAddress("[::10]:7000")?.host, "::10");
+});
+
 test("addresses with a peer's id", () => {
   assert.deepEqual(parsePeerAddress(`${ID}@host:1`), { id: ID, addresses: ["host:1"] });
   assert.deepEqual(parsePeerAddress(`${ID.toUpperCase()}@[::1]:1`), { id: ID, addresses: ["[::1]:1"] });

@@ -13,7 +13,7 @@ const HOST_NAME = /^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_.])?$/;
 
 /**
  * Parses `host:port`, with an IPv6 address in brackets. Returns undefined for any other text, and for one longer than
- * `LIMITS.addressBytesMax`.
+ * `LIMITS.addressBytesMax`. Every spelling of the IPv6 wildcard, such as `::0`, becomes `::`.
  */
 export function parseAddress(text: Address): HostAndPort | undefined {
   if (text.length > LIMITS.addressBytesMax) return undefined;
@@ -25,7 +25,8 @@ export function parseAddress(text: Address): HostAndPort | undefined {
   const host = text.slice(0, colon);
   if (host.startsWith("[")) {
     const inner = host.slice(1, -1);
-    return host.endsWith("]") && isIPv6(inner) ? { host: inner, port } : undefined;
+    if (!host.endsWith("]") || !isIPv6(inner)) return undefined;
+    return { host: /^[0:.]+$/.test(inner) ? "::" : inner, port };
   }
   return host.length <= 253 && HOST_NAME.test(host) ? { host, port } : undefined;
 }
