@@ -66,6 +66,8 @@ export interface Transport {
    * have used.
    */
   readonly isGuessingAddresses?: boolean;
+  /** True if the transport listens on `0.0.0.0`, but other hosts can reach this one only over IPv6. */
+  readonly needsIpv6?: boolean;
   /**
    * Rereads the host's addresses. Connections from a removed address are closed with a cause, because they would
    * otherwise hang forever.

@@ -107,6 +107,13 @@ class TlsTransport implements Transport {
     return this.#localAddresses;
   }
 
+  get needsIpv6(): boolean {
+    if (this.#listen.host !== "0.0.0.0") return false;
+    const external = (interfaceAddresses() ?? []).filter(({ internal }) => !internal);
+    const hasAddress = (host: string): boolean => reachableAddresses({ host, port: 0 }, external).length > 0;
+    return !hasAddress("0.0.0.0") && hasAddress("::");
+  }
+
   async listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void> {
     this.#throwIfClosed();
     assert(!this.#isListening, "listen must be called only once");

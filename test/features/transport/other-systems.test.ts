@@ -19,3 +19,25 @@ test("a node that may not list its interfaces has an address, and warns unless i
   match(network.status().addresses.join(), /^127\.0\.0\.1:\d+$/);
   equal(count(), 1);
 });
+
+test("a node that listens on 0.0.0.0 warns if its host has only IPv6", async (t) => {
+  let addresses: readonly string[] = [];
+  const interfaceOf = (address: string) => {
+    const family = address.includes(":") ? "IPv6" : "IPv4";
+    return { address, family, internal: address === "127.0.0.1", scopeid: address.startsWith("fe80:") ? 2 : 0 };
+  };
+  replaceBuiltin(t, os, "networkInterfaces", () => ({ all: ["127.0.0.1", ...addresses].map(interfaceOf) }));
+  const warns = async (listen: string, ...external: string[]) => {
+    addresses = external;
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
+    const secret = "a secret that only this test uses";
+    await using _network = await Network.create("shop", { listen, secret, logger });
+    return warnings.some((one) => /has only IPv6 addresses.*use `\[::\]`/.test(one));
+  };
+  equal(await warns("0.0.0.0:0", "fd00::2"), true);
+  equal(await warns("0.0.0.0:0", "fd00::2", "169.254.172.2"), true);
+  equal(await warns("0.0.0.0:0", "fd00::2", "10.0.0.2"), false);
+  equal(await warns("0.0.0.0:0", "fe80::2"), false);
+  equal(await warns("[::]:0", "fd00::2"), false);
+});
