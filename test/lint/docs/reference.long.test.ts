@@ -22,6 +22,10 @@ describe("docs/reference", () => {
     deepEqual([...options.filter(({ comment }) => comment === undefined), ...errors], []);
   });
 
+  it("lists no type without options", () => {
+    deepEqual(pages.get("docs/reference/options.md")?.match(/^- \[.*\n(?! {2}- )/gm), null);
+  });
+
   it("has the options that people use most", () => {
     const text = pages.get("docs/reference/options.md") ?? "";
     const names = [
@@ -30,6 +34,7 @@ describe("docs/reference", () => {
     ];
     const lists = text.match(/^- \[.*(\n {2}.*)*/gm)?.join("\n") ?? "";
     ok(lists.includes("  - `concurrency` (1): How many jobs this worker runs at once.\n"));
+    ok(lists.includes("  - `keepDoneMs` (an hour): "));
     for (const name of names) ok(lists.includes(`\`${name}\``), name);
   });
 });
