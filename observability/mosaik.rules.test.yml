@@ -885,7 +885,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "The outbox of orders is nearly full"
-              description: "At the limit, all commands fail. Resume the delivery, or raise `maxOutboxBytes`. As a last resort, `dropMessages` discards a queue's messages, whose jobs then never run or reach `onEnd`."
+              description: "At the limit, the commands that emit to its fullest queue fail. Resume the delivery, or raise `maxOutboxBytes`. As a last resort, `dropMessages` discards a queue's messages, whose jobs then never run or reach `onEnd`."
 
   - name: a failing service, one without a server, and one that restarts
     interval: 1m

@@ -170,11 +170,15 @@ export const METRICS = {
     "group, queue",
     "Messages that commands have emitted, and that are not delivered yet.",
   ),
-  groupOutbox: gauge("group_outbox_bytes", "group", "Memory of a state machine's undelivered messages."),
+  groupOutbox: gauge(
+    "group_outbox_bytes",
+    "group",
+    "Memory of the undelivered messages for a state machine's fullest queue.",
+  ),
   groupOutboxMax: gauge(
     "group_outbox_max_bytes",
     "group",
-    "The `maxOutboxBytes` at which this member's commands fail.",
+    "The `maxOutboxBytes` at which the commands that emit to a queue fail.",
   ),
   groupTimers: gauge("group_timers", "group", "Timers that a state machine has set, and that have not fired yet."),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),

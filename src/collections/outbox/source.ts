@@ -43,8 +43,6 @@ export interface OutboxSource {
    * @param received - the number of messages that the queue's group has received in total
    */
   remove(messages: readonly OutboxMessage[], received: number, signal: AbortSignal): Promise<unknown>;
-  /** Called before each delivery, with whether workers take the queue's jobs. */
-  onDelivery?(hasWorkers: boolean): void;
   /** Names a message in a problem. */
   describe(id: number): string;
 }

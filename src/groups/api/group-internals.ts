@@ -12,8 +12,8 @@ export interface GroupInternals {
 export const INTERNALS = Symbol.for("mosaik.group-handle/1");
 
 /**
- * An option of `execute` for a command that a full queue waits for. It may fill the outbox to twice its limit, or
- * neither could ever drain.
+ * An option of `execute` for a command that a full queue waits for. It may emit up to twice `maxOutboxBytes`, or
+ * neither the queue nor the outbox could ever drain.
  */
 export const DRAINS_QUEUE = Symbol.for("mosaik.drains-queue/1");
 

@@ -13,10 +13,10 @@ function restored(chunks: Iterable<Uint8Array>): MachineTimers {
   return timers;
 }
 
-it("timers come due in the order of a sorted list, whatever is set, cancelled, skipped or restored", () => {
+it("timers come due in the order of a sorted list, whatever is set, cancelled, skipped, moved or restored", () => {
   const random = new SeededRandom(1, "timers");
   let timers = new MachineTimers();
-  let model: (PendingTimer & { isSkipped?: boolean })[] = [];
+  let model: (PendingTimer & { isSkipped?: boolean; line?: string })[] = [];
   for (let position = 1; position <= 5_000; position++) {
     const [id, action] = [`t${random.below(80)}`, random.below(100)];
     const known = model.find((timer) => timer.id === id);
@@ -29,12 +29,17 @@ it("timers come due in the order of a sorted list, whatever is set, cancelled, s
     else if (action === 99) [timers, model] = [restored(timers.capture()), plain(model)];
     else if (known !== undefined) {
       timers.skip(known);
-      known.isSkipped = true;
+      known.isSkipped = action < 93;
+      if (!known.isSkipped) {
+        const line = random.pick([undefined, "a", "b"]);
+        timers.resume(known, line);
+        if (line !== undefined) known.line = line;
+      }
     }
-    const [nowMs, count] = [random.below(30), random.below(20)];
     const sorted = model.filter(({ isSkipped }) => !isSkipped).sort((a, b) => a.atMs - b.atMs);
-    deepEqual(plain(timers.due(nowMs, count)), plain(sorted.filter(({ atMs }) => atMs <= nowMs).slice(0, count)));
-    equal(timers.earliest?.id, sorted[0]?.id);
+    for (const line of [undefined, "a", "b"])
+      equal(timers.earliestIn(line)?.id, sorted.find((timer) => timer.line === line)?.id);
+    deepEqual(new Set(timers.lines), new Set(sorted.flatMap(({ line }) => line ?? [])));
     deepEqual(plain(timers.values()), plain(model));
   }
 });

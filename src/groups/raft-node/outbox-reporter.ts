@@ -5,9 +5,10 @@ import type { MachineOutbox } from "../machine/outbox.ts";
 import type { QueueMessages } from "../machine/outbox-codec.ts";
 import type { Replica } from "../replica/replica.ts";
 
-/** A backlog is reported once a message has waited this long, or the outbox has reached this share of its limit. */
+/** A backlog is reported once a message has waited this long, or it has reached this share of its limit. */
 const BACKLOG = { afterMs: 60_000, share: 1 / 4 } as const;
 const FIX = "call `deliverJobs` for it on every member, and check that the queue accepts jobs";
+const EFFECT = "The timers that emit to this queue wait from 50%, and the commands that do can fail from 100%";
 
 export interface OutboxReporterOptions {
   readonly context: MemberContext;
@@ -46,18 +47,17 @@ export class OutboxReporter {
     const outbox = replica.machine.outbox as MachineOutbox;
     if (outbox.skippedTimerIndex > replayEnd)
       this.#warnOfSkipped("`setTimer` set no timer, because the `version` that added `onTimer`");
-    const share = outbox.bytes / bytesMax;
-    const filling = share >= BACKLOG.share ? largestOf(outbox) : undefined;
     for (const backlog of outbox.backlogs) {
       const { queue, skippedIndex } = backlog;
+      const share = backlog.bytes / bytesMax;
       if (skippedIndex > replayEnd)
         this.#warnOfSkipped(
           `\`emit\` added no job to queue \`${queue}\`, because the \`version\` that added it to \`emits\``,
           queue,
         );
-      if (this.#watchWaitMs(backlog) >= BACKLOG.afterMs || backlog === filling) {
+      if (this.#watchWaitMs(backlog) >= BACKLOG.afterMs || share >= BACKLOG.share) {
         const text = `group \`${context.name}\` has ${countText(backlog)}: ${FIX}`;
-        const limit = `Its outbox is at ${Math.floor(100 * share)}% of \`maxOutboxBytes\`, and all commands fail at 100%`;
+        const limit = `They take ${Math.floor(100 * share)}% of \`maxOutboxBytes\`. ${EFFECT}`;
         context.problems.begin("outbox-backlog", queue, `${text}. ${limit}`);
       } else context.problems.end("outbox-backlog", queue);
     }
@@ -92,26 +92,19 @@ export class OutboxReporter {
   }
 }
 
+/** The error for commands that may emit to a queue whose messages have reached the limit. */
 export function outboxFull(
   group: string,
-  outbox: MachineOutbox,
+  backlog: QueueMessages,
   bytesMax: number,
   rejected: readonly unknown[],
 ): MosaikError {
-  const text = `the outbox of group \`${group}\` is full, with ${countText(largestOf(outbox))}: ${FIX}`;
+  const text = `the outbox of group \`${group}\` is full for this command, with ${countText(backlog)}: ${FIX}`;
   return mosaikError(
     "group-full",
     `${text}. Or raise \`maxOutboxBytes\`, or call \`dropMessages\`, after which the dropped jobs never run or reach \`onEnd\``,
-    {
-      outcome: "not-applied",
-      details: { bytesMax },
-      hidden: { rejected },
-    },
+    { outcome: "not-applied", details: { bytesMax }, hidden: { rejected } },
   );
-}
-
-function largestOf({ backlogs }: MachineOutbox): QueueMessages {
-  return backlogs.reduce((largest, one) => (one.bytes > largest.bytes ? one : largest));
 }
 
 function countText({ queue, messages: { length } }: QueueMessages): string {

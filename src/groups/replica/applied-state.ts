@@ -25,12 +25,15 @@ export class AppliedState {
   firstApplierTerm: Term | undefined;
 
   constructor(machine: MachineInstance) {
-    this.machine = this.attach(machine);
+    this.machine = machine;
+    this.attach(machine);
   }
 
   /** Prepares a new value of `machine`. */
   attach(machine: MachineInstance): MachineInstance {
-    if (machine.outbox !== undefined) machine.outbox.history = this;
+    if (machine.outbox === undefined) return machine;
+    machine.outbox.history = this;
+    machine.outbox.emitters = (this.machine.outbox ?? machine.outbox).emitters;
     return machine;
   }
 }

@@ -22,7 +22,7 @@ export class CommandLimits {
     this.#successes.set(command, 1 - PROBATION);
   }
 
-  reset(): void {
-    this.#successes.clear();
+  reset(isKept: (command: string) => boolean): void {
+    for (const command of this.#successes.keys()) if (!isKept(command)) this.#successes.delete(command);
   }
 }

@@ -22,9 +22,10 @@ export class PostponedTimers {
     return firsts.sort((a, b) => a.atMs - b.atMs)[0];
   }
 
-  /** The time until a command has finished its rest. */
-  dueInMs(nowMs: number): number {
-    return Math.min(...Array.from(this.#byCommand.values(), ({ restsUntilMs }) => restsUntilMs - nowMs));
+  /** The time until a command that has room in the outbox has finished its rest. */
+  dueInMs(nowMs: number, hasRoom: (command: string) => boolean): number {
+    const lines = [...this.#byCommand].filter(([command]) => hasRoom(command));
+    return Math.min(...lines.map(([, { restsUntilMs }]) => restsUntilMs - nowMs));
   }
 
   onThrow(command: string, nowMs: number, tookMs: number): void {
@@ -45,10 +46,10 @@ export class PostponedTimers {
       if (line.timers.follow(timers) === undefined && line.restsUntilMs <= nowMs) this.#byCommand.delete(command);
   }
 
-  /** The first timers of a command that has rested. The commands take turns. */
+  /** The first timers of a command that has rested, and whose limit is not 0. The commands take turns. */
   next(nowMs: number, limitOf: (command: string) => number): readonly PendingTimer[] {
     for (const [command, line] of this.#byCommand) {
-      if (line.restsUntilMs > nowMs) continue;
+      if (line.restsUntilMs > nowMs || limitOf(command) === 0) continue;
       this.#byCommand.delete(command);
       this.#byCommand.set(command, line);
       return line.timers.first(limitOf(command));

@@ -66,17 +66,17 @@ scenario("a message that no member delivers shows in a metric, and after a minut
   match(metricsOf(nodes), /^mosaik_group_outbox_bytes\{.*\} 0$/m);
 });
 
-scenario("an abandoned queue is reported early, stops commands at the limit, and can be dropped", async (nodes) => {
+scenario("an abandoned queue is reported early, stops its commands at the limit, and can be dropped", async (nodes) => {
   const { deploy } = serviceOf(nodes, 1);
   let group = await deploy("ada", shop({ maxOutboxBytes: 10_000 }));
   await group.executeMany([{ audit: "kept" }, ...mails(10)]);
   await nodes.within(
     2_000,
-    expectProblem(nodes, "ada", "outbox-backlog", /^[^\n]*`mails`.* 28% of `maxOutboxBytes`[^\n]*$/),
+    expectProblem(nodes, "ada", "outbox-backlog", /^[^\n]*`mails`.* 26% of `maxOutboxBytes`[^\n]*$/),
   );
   await group.executeMany(mails(30));
   const message = /40 undelivered messages for queue `mails`: call `deliverJobs`.*`dropMessages`/;
-  await rejects(group.execute("confirm"), { code: "group-full", outcome: "not-applied", message });
+  await rejects(group.execute({ mail: "more" }), { code: "group-full", outcome: "not-applied", message });
   deepEqual([await dropMessages(group, Mails), await dropMessages(group, Mails)], [40, 0]);
   await group.execute({ mail: "new" });
   group = await deploy("ada", shop());
@@ -86,40 +86,34 @@ scenario("an abandoned queue is reported early, stops commands at the limit, and
   deepEqual([mailing.values, auditing.values, nodes.network("ada").status().problems], [["new"], ["kept"], []]);
 });
 
-for (const way of ["maxOutboxBytes", "dropMessages"])
-  scenario(
-    `\`${way}\` ends the deadlock of a full outbox and a full queue whose worker calls \`execute\``,
-    async (nodes) => {
-      const Small = defineQueue<string>("mails", { maxBytes: 4_096, keepDoneMs: 0 });
-      const { deploy } = serviceOf(nodes, 1);
-      const done: string[] = [];
-      const run = async (maxOutboxBytes: number) => {
-        const group = await deploy("ada", shop({ maxOutboxBytes }));
-        const jobs = nodes.network("ada").collections.join("jobs", { expect: 1 });
-        deliverJobs(group, jobs, Small);
-        const retries = { attempts: 100, backoffMs: () => 3_000 };
-        jobs.collection(Small).work(({ value }) => group.execute("confirm").then(() => void done.push(value)), retries);
-        return group;
-      };
-      const group = await run(2_000);
-      await group.executeMany(mails(40));
-      await expectProblem(
-        nodes,
-        "ada",
-        "outbox-stuck",
-        /group `shop` cannot deliver a message of the command at position \d+ to `jobs\/mails`/,
-      );
-      equal(done.length, 0);
-      const dropped = way === "dropMessages" ? await dropMessages(group, Small) : await run(100_000).then(() => 0);
-      await nodes.within(
-        60_000,
-        nodes.until(() => done.length + dropped >= 40),
-      );
-      await expectResolved(nodes, "ada", "outbox-stuck");
-      ok(dropped < 40);
-      deepEqual(done.sort(), numbered(40 - dropped).sort());
-    },
+scenario("a full queue and a full outbox drain once a worker that calls `execute` starts", async (nodes) => {
+  const Small = defineQueue<string>("mails", { maxBytes: 4_096, keepDoneMs: 0 });
+  const group = await serviceOf(nodes, 1).deploy("ada", shop({ maxOutboxBytes: 2_000 }));
+  const jobs = nodes.network("ada").collections.join("jobs", { expect: 1 });
+  deliverJobs(group, jobs, Small);
+  await group.executeMany(mails(40));
+  const stuck = /group `shop` cannot deliver a message of the command at position \d+ to `jobs\/mails`/;
+  await expectProblem(nodes, "ada", "outbox-stuck", stuck);
+  await rejects(group.execute({ mail: "more" }), { code: "group-full" });
+  const done: string[] = [];
+  jobs.collection(Small).work(({ value }) => group.execute("confirm").then(() => void done.push(value)));
+  await nodes.within(
+    60_000,
+    nodes.until(() => done.length === 40),
   );
+  await expectResolved(nodes, "ada", "outbox-stuck");
+  deepEqual(done, numbered(40));
+});
+
+scenario("a higher `maxOutboxBytes` makes room in a full outbox", async (nodes) => {
+  const { deploy } = serviceOf(nodes, 1);
+  const before = await deploy("ada", shop({ maxOutboxBytes: 2_000 }));
+  await before.executeMany(mails(40));
+  await rejects(before.execute({ mail: "more" }), { code: "group-full" });
+  const after = await deploy("ada", shop({ maxOutboxBytes: 100_000 }));
+  for (const mail of ["more", "and more"]) await after.execute({ mail });
+  equal(await dropMessages(after, Mails), 42);
+});
 
 scenario("`recover` keeps the messages of the snapshot and of the log", async (nodes) => {
   const group = await serviceOf(nodes, 3).startAll(shop());

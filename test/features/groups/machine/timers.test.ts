@@ -1,7 +1,7 @@
 // Timers in a running group.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { statusText } from "../../../../src/cli/commands/status-text.ts";
-import { dropMessages, type OpenOptions } from "../../../../src/index.ts";
+import type { OpenOptions } from "../../../../src/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { deployer } from "../../../support/groups/redeploy.ts";
@@ -9,7 +9,7 @@ import { collect } from "../../sqlite/backup-kit.ts";
 import { halted } from "../bookings-kit.ts";
 import { SECRET, statusOf } from "../cluster-status.ts";
 import { asleep, untilAsleep } from "../hibernation-kit.ts";
-import { loggersOf, Mails, NAMES, serviceOf } from "../outbox-kit.ts";
+import { loggersOf, NAMES, serviceOf } from "../outbox-kit.ts";
 import { type AlarmOptions, type Alarms, alarms, classAlarms, rungOn } from "../timers-kit.ts";
 
 function alarmsOf(nodes: Nodes, expect: number) {
@@ -162,12 +162,10 @@ scenario("timers that throw are sent one at a time, with a rest between them", a
   ok(group.position > position && group.position <= position + 11, `${group.position - position} were sent`);
 });
 
-scenario("a full outbox only delays timers, and is reported", async (nodes) => {
+scenario("a full outbox does not delay a timer that emits nothing", async (nodes) => {
   const group = await alarmsOf(nodes, 1).deploy("ada", { maxOutboxBytes: 1_024 });
   await group.executeMany([{ set: ["tea", 100] }, { mail: "x".repeat(1_024) }]);
-  await expectProblem(nodes, "ada", "timers-delayed", /cannot fire its timers: the outbox of group `shop` is full/);
-  await dropMessages(group, Mails);
-  await expectResolved(nodes, "ada", "timers-delayed");
+  await nodes.sleep(200);
   deepEqual(await rungOn(group), ["tea"]);
 });
 
