@@ -53,10 +53,11 @@ export const QUICK_CASES: Readonly<Record<string, Bounds>> = {
   },
   "three/burst.timerJobs#0": UNHARMED,
   "three/throws.timers.slowRebuild#0": { waitMs: 1_000 },
-  // The timers fill 69% of the outbox.
-  "three/fullQueue.timers#1": { ...UNHARMED, lanes: { timer: 2_000, timerJob: 2_000 } },
-  // They would overfill it, so all timers wait, but commands still succeed.
-  "three/fullQueue.timers#0": { ...UNHARMED, lanes: { timer: 20_000, timerJob: 20_000 } },
+  // These timers, and these commands, emit more than the outbox takes for their queue.
+  "three/fullQueue.timers#0": UNHARMED,
+  "three/fullQueue.commands#0": UNHARMED,
+  "three/fullQueue.workerRestarts#0": { ...UNHARMED, lanes: { ...UNHARMED.lanes, trouble: 500 } },
+  "three/fullQueue.slowWorker#0": UNHARMED,
   // No problem knows this cause, so the status must report the symptom.
   "three/throws.command/minutes#0": UNHARMED,
 };

@@ -34,7 +34,7 @@ export const slowRebuild: Act = async ({ sim, all, deployment, draws, end }) => 
   deployment.onThrow = () => {};
 };
 
-/** The workers of one queue are down, so its jobs fill the queue and then a share of the outbox. Timers slow down from 50% on. */
+/** The workers of one queue are down, so its jobs fill the queue and then a share of the outbox. Their timers wait from 50% on. */
 export function fullQueue(filledBy: "commands" | "timers"): Act {
   return async (scene) => {
     const percent = scene.draws.number("outboxPercent", [10, 40], [55, 80], [110, 150]);
@@ -43,9 +43,38 @@ export function fullQueue(filledBy: "commands" | "timers"): Act {
       await call(scene, "fill", ({ work }) => work.execute({ setTimers: { command: "toUnserved", ids, inMs: 100 } }));
     else burst(scene, "fill", ids.length, ({ work }, id) => work.execute({ toUnserved: id }));
     await scene.end;
-    await scene.member.run(({ app }) => void app.data.collection(app.Unserved).work(() => {}, { concurrency: 50 }));
+    await startWorker(scene, 0, 50);
   };
 }
+
+function startWorker({ member }: Scene, jobMs: number, concurrency: number) {
+  return member.run(({ app: { data, network, Unserved } }) =>
+    data.collection(Unserved).work(() => network.clock.sleep(jobMs), { concurrency }),
+  );
+}
+
+/** The worker of a queue restarts during a burst of timers, while the application's commands emit to that queue too. */
+export const workerRestarts: Act = async (scene) => {
+  const ids = idsOf(scene.draws.number("timers", [150, 200], [250, 400]));
+  const worker = await startWorker(scene, 1_000, 10);
+  await call(scene, "fill", ({ work }) => work.execute({ setTimers: { command: "toUnserved", ids, inMs: 100 } }));
+  const orders = repeat(scene, "order", 250, ({ work }) => work.execute({ toUnserved: "" }));
+  await scene.sim.sleep(2_000);
+  await scene.member.run(() => worker.close());
+  await scene.sim.sleep(6_000);
+  await startWorker(scene, 0, 50);
+  await orders;
+};
+
+/** Commands have filled most of the outbox for a queue whose worker is slow, and then a few timers emit to it. */
+export const slowQueue: Act = async (scene) => {
+  await startWorker(scene, scene.draws.number("jobMs", [500, 900], [1_500, 2_500]), 1);
+  burst(scene, "fill", Math.round((0.72 * OUTBOX_BYTES) / KiB), ({ work }, id) => work.execute({ toUnserved: id }));
+  const ids = idsOf(20);
+  await call(scene, "timers", ({ work }) => work.execute({ setTimers: { command: "toUnserved", ids, inMs: 500 } }));
+  await scene.end;
+  await startWorker(scene, 0, 50);
+};
 
 /** A connection's transaction keeps the database's writer lock, and never commits. When it expires, its caller starts another. */
 export const stuckTransaction: Act = async (scene) => {

@@ -100,6 +100,8 @@ const TROUBLES: Readonly<Record<string, Trouble>> = {
   "throws.outcomes.slowRebuild": onFollower(together(bugs.slowRebuild, bugs.outcomesThrow), SECONDS),
   "fullQueue.commands": onFollower(bugs.fullQueue("commands"), BEYOND_TIMEOUTS),
   "fullQueue.timers": onFollower(bugs.fullQueue("timers"), BEYOND_TIMEOUTS),
+  "fullQueue.workerRestarts": onFollower(bugs.workerRestarts, BEYOND_TIMEOUTS),
+  "fullQueue.slowWorker": onFollower(bugs.slowQueue, BEYOND_TIMEOUTS),
   stuckTransaction: onFollower(bugs.stuckTransaction, OUTAGE),
 };
 
