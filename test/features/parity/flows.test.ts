@@ -6,6 +6,7 @@ import { summary } from "../queues/setup.ts";
 import { parity } from "./kit.ts";
 
 const Charges = defineQueue<string, unknown>("charges");
+const Hooks = defineQueue<string, unknown>("hooks", { limitPerKey: { running: 5 } });
 const after = [{ queue: "charges", id: "o-1" }];
 
 parity(
@@ -45,6 +46,28 @@ parity(
     await soon(() => group.collection(Jobs).counts.done === 1);
   },
   [Charges],
+);
+
+parity(
+  "a job that waits for its retry holds up its key only if that runs one job at a time",
+  async (from, { group, sleep }) => {
+    for (const [Queue, state] of [
+      [Hooks, "done 1"],
+      [Jobs, "waiting 0"],
+    ] as const) {
+      const queue = from.collection(Queue);
+      queue.work(({ id }) => (id === "refused" ? Promise.reject(new Error("500")) : undefined), { backoffMs: 60_000 });
+      for (const id of ["refused", "accepted"]) {
+        await queue.add(id, { id, key: "tenant" });
+        await sleep(500);
+      }
+      deepEqual(
+        ["refused", "accepted"].map((id) => summary(group.collection(Queue), id)),
+        ["delayed 1 error", state],
+      );
+    }
+  },
+  [Hooks],
 );
 
 parity("a `Rejection` with a built-in reason still counts as one", async (from, { group, soon }) => {

@@ -8,6 +8,7 @@ import {
   JobDraft,
   type JobRecord,
   type LaneRecord,
+  NO_PLACE,
   type Registration,
   type SlotRecord,
   type StoredAttempt,
@@ -132,8 +133,8 @@ export function attemptsMax({ extras }: JobRecord, worker: Pick<Registration, "a
 export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, registration: Registration): void {
   const { store, queue } = edit;
   const copies = 1 + queue.waitersOf(job.id).length;
-  if (outcome.type === "returned") return putBack(edit, job, undefined, undefined);
-  if (outcome.type === "postponed") return putBack(edit, job, outcome.delayMs, undefined);
+  if (outcome.type === "returned") return putBack(edit, job, undefined, undefined, registration);
+  if (outcome.type === "postponed") return putBack(edit, job, outcome.delayMs, undefined, registration);
   if (outcome.type === "done") {
     const { result } = outcome;
     const fits = result === "" || store.keptBytes + copies * result.length <= store.bytesMax;
@@ -157,7 +158,7 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     reason: failure.reason,
   });
   if (isLast) endJob(edit, job, { state: "failed", failure }, registration);
-  else putBack(edit, job, outcome.delayMs, failure);
+  else putBack(edit, job, outcome.delayMs, failure, registration);
 }
 
 /**
@@ -185,12 +186,16 @@ function putBack(
   known: JobRecord,
   delayMs: number | undefined,
   failure: StoredFailure | undefined,
+  { limitPerKey }: Registration,
 ): void {
   if (known.next !== undefined) return replaceJob(edit, known, known.next);
   const job = new JobDraft(known);
   job.state = delayMs ? "delayed" : "waiting";
   job.wakeAtMs = delayMs ? edit.store.nowMs + delayMs : 0;
-  if (delayMs === 0) requeue(edit, job, job.lane !== undefined);
+  // Jobs of one key that run concurrently end in any order, so they need not wait for each other's retries.
+  const holdsPlace = job.lane !== undefined && (limitPerKey.running === 1 || edit.store.version < 6);
+  if (delayMs !== undefined && job.lane !== undefined && !holdsPlace) job.retryOrder = NO_PLACE;
+  if (delayMs === 0) requeue(edit, job, holdsPlace);
   if (failure === undefined) job.attempts--;
   else job.failure = failure;
   if (failure === undefined && delayMs !== undefined) edit.queue.postponedAtMs.set(job, edit.store.nowMs);

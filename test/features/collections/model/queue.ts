@@ -300,6 +300,7 @@ export class QueueModel {
   #putBack(job: ModelJob, delayMs: number | undefined): void {
     if (job.replacement !== undefined) return this.#replace(job, ...job.replacement);
     Object.assign(job, { state: delayMs ? "delayed" : "waiting", wakeAtMs: this.nowMs + (delayMs ?? 0) });
+    job.givesWay = (this.settings.limitPerKey.running ?? 1) > 1;
     if (delayMs !== 0) return;
     if (job.key === undefined || job.givesWay) Object.assign(job, { tick: ++this.#tick, retryTick: undefined });
     else job.retryTick = ++this.#tick;
