@@ -19,7 +19,8 @@ else {
 
 async function produce(measurementsFile: string, collateral: string): Promise<void> {
   const { accept } = JSON.parse(readFileSync(measurementsFile, "utf8"));
-  const ticket = tdxValidator({ accept, collateral });
+  // `rtMr0` covers the host's virtual hardware. RTMR0 is its value on a host that you trust, or "any" to trust every host.
+  const ticket = tdxValidator({ accept: { ...accept, rtMr0: process.env["RTMR0"] }, collateral });
   const network = await Network.fromEnv("clinic");
   const records = network.streams.produce(Records, { require: { ticket }, lagging: "wait" });
   let sent = 0;

@@ -19,11 +19,11 @@ import { addNode, readExecutable } from "./shared-libraries.ts";
  * The host can read the image, so it must not contain secrets: `.git` and `.npmrc` are left out, and files such as
  * `.env` are rejected.
  *
- * @returns `accept` for `tdxValidator`, as in `measurements.json`
+ * @returns `accept` for `tdxValidator`, as in `measurements.json`. Add `rtMr0`, which depends on the host
  * @throws `bad-option` if a file is missing or unsuitable, such as a kernel without the TDX driver
  * @experimental
  */
-export async function buildImage(image: ImageOptions): Promise<{ readonly accept: MeasurementRule }> {
+export async function buildImage(image: ImageOptions): Promise<{ readonly accept: Omit<MeasurementRule, "rtMr0"> }> {
   const settings = imageSettings(image);
   if (process.platform !== "linux")
     throw wrongCall("image", `\`buildImage\` needs Linux, but this is ${process.platform}: run it in a container`);

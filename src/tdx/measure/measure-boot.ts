@@ -29,8 +29,8 @@ const PLATFORM_KEY = Buffer.from("61dfe48bca93d211aa0d00e098032b8c50004b000000",
 const KERNEL_FIX = "Use the vmlinuz of Linux 6.9 or newer for x86-64, built with CONFIG_EFI_STUB";
 
 /**
- * Returns a `MeasurementRule` with every value that these files can give, because hosts and firmware versions differ in
- * how they measure.
+ * Returns every value that these files can give to a register, because hosts and firmware versions differ in how they
+ * measure.
  *
  * A guest can extend its own RTMRs. If one stage of the boot did not measure the next, a host could replace that stage
  * with code that adds the expected digests itself, so such files are rejected.

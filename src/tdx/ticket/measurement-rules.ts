@@ -6,11 +6,14 @@ import type { Measurements } from "../measurements.ts";
 export const REGISTERS = ["mrTd", "rtMr0", "rtMr1", "rtMr2", "rtMr3"] as const;
 type RegisterName = (typeof REGISTERS)[number];
 
-/** The registers that a rule must name, each with what it covers. */
+const PASS = 'so pass its value, or "any" to skip that check';
+/** The registers that a rule must name, each with the reason and the fix. */
 const REQUIRED: Partial<Record<RegisterName, string>> = {
-  mrTd: "the firmware",
-  rtMr1: "the kernel",
-  rtMr2: "the service",
+  mrTd: `it identifies the firmware, ${PASS}`,
+  rtMr0:
+    'without it the host can run code in the guest, so add its value from `ownMeasurements()` on a trusted host, or "any" to trust every host',
+  rtMr1: `it identifies the kernel, ${PASS}`,
+  rtMr2: `it identifies the service, ${PASS}`,
 };
 const HEX_DIGITS = 96;
 
@@ -34,9 +37,7 @@ function checkRule(option: string, rule: unknown): AllowedRegisters {
   for (const register of REGISTERS) {
     const name = `${option}.${register}`;
     const value: unknown = Reflect.get(rule, register);
-    const covered = REQUIRED[register];
-    if (value === undefined && covered !== undefined)
-      throw badOption(name, `is missing; it identifies ${covered}, so pass its value, or "any" to skip that check`);
+    if (value === undefined && register in REQUIRED) throw badOption(name, `is missing; ${REQUIRED[register]}`);
     if (value === undefined || value === "any") continue;
     if (Array.isArray(value) && value.length === 0)
       throw badOption(name, 'must not be an empty list; pass at least one value, or "any"');

@@ -77,7 +77,7 @@ interface TdxPolicy {
  */
 export function tdxValidator(
   rule: {
-    /** The images to admit, from `buildImage` or `ownMeasurements`. */
+    /** The images to admit, from `ownMeasurements`, or from `buildImage` with `rtMr0` added. */
     readonly accept: OneOrMore<MeasurementRule>;
     /**
      * Where to get Intel's revocation lists and ratings. If they cannot be renewed, the node logs a warning when it

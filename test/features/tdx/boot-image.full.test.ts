@@ -88,7 +88,11 @@ test("examples/tdx builds and boots, and its producer sends nothing to a guest w
 
   const address = `${host.address}:7000`;
   const args = ["produce", join(folder, "measurements.json"), "https://127.0.0.1:8081"];
-  const producer = host.spawnProgram("examples/tdx/main.ts", args, { MOSAIK_SECRET: SECRET, MOSAIK_LISTEN: address });
+  const producer = host.spawnProgram("examples/tdx/main.ts", args, {
+    MOSAIK_SECRET: SECRET,
+    MOSAIK_LISTEN: address,
+    RTMR0: "any",
+  });
   const env = {
     ...process.env,
     MOSAIK_SECRET: SECRET,

@@ -114,6 +114,7 @@ describe("tdxValidator", () => {
       [{ accept: { accept: MEASUREMENTS } }, /pass the value of this field/],
       [accept({ rtmr0: OTHER }), /did you mean `rtMr0`/],
       [accept({ rtMr2: undefined }), /`accept.rtMr2` is missing; it identifies the service/],
+      [accept({ rtMr0: undefined }), /`accept.rtMr0` is missing; .*"any" to trust every host/],
       [accept({ rtMr0: null }), /got null/],
       [accept({ rtMr0: "" }), /got an empty string/],
       [accept({ rtMr1: [] }), /empty list/],
@@ -159,10 +160,14 @@ describe("tdxValidator", () => {
     useVerifier(t);
     const { mrTd, rtMr1, rtMr2 } = MEASUREMENTS;
     const ticket = ticketOf();
-    ok(await validate(ticket, { accept: { mrTd: [OTHER, mrTd.toUpperCase()], rtMr1: "any", rtMr2: `0x${rtMr2}` } }));
+    ok(
+      await validate(ticket, {
+        accept: { mrTd: [OTHER, mrTd.toUpperCase()], rtMr0: "any", rtMr1: "any", rtMr2: `0x${rtMr2}` },
+      }),
+    );
     const others = [
-      { mrTd: OTHER, rtMr1: OTHER, rtMr2 },
-      { mrTd, rtMr1, rtMr2: OTHER },
+      { mrTd: OTHER, rtMr0: "any", rtMr1: OTHER, rtMr2 },
+      { mrTd, rtMr0: "any", rtMr1, rtMr2: OTHER },
     ];
     await rejects(validate(ticket, { accept: others }), isRefusal(/differs from `accept` in rtMr2;/));
     ok(await validate(ticket, { accept: [...others, MEASUREMENTS] }));
