@@ -1,7 +1,7 @@
 import { diagnosisOf, LIMITS, realEnv, type Timer, tryWithin } from "../env/index.ts";
 import type { Network, NetworkOptions } from "../index.ts";
 import type { NodeSearch } from "../inspection/index.ts";
-import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
+import { HOW_TO_REQUIRE, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
 import { CliFailure, EXIT, wrongUsage } from "../terminal/index.ts";
 import type { CliCall } from "./cli-command.ts";
 import { adviceIfRefused } from "./inspect-network.ts";
@@ -101,7 +101,6 @@ async function accessOf(settings: Settings, { isBeacon }: { readonly isBeacon: b
     const danger = "this command would join with a ticket but admit peers that have none";
     throw wrongUsage(`${danger}. Configure the network's admission rule: ${HOW_TO_REQUIRE}`);
   }
-  refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
   const require = validators.length === 0 ? undefined : { ticket: validators };
   return { secret, tickets, require, tags: tagsOf(settings) } satisfies NetworkOptions;
 }

@@ -1,6 +1,6 @@
 import { realEnv, tryWithin } from "../env/index.ts";
 import type { Codec, CollectionGroup, Network } from "../index.ts";
-import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
+import { ticketValidators } from "../settings/index.ts";
 import { CliFailure, databaseFailure, EXIT } from "../terminal/index.ts";
 import type { CliCall } from "./cli-command.ts";
 import { inspectNetwork } from "./inspect-network.ts";
@@ -31,7 +31,6 @@ export async function openCollections(
   const [groupName, collection] = slash < 0 ? [name, undefined] : [name.slice(0, slash), name.slice(slash + 1)];
   const { timeoutMs, groupSecret: secret } = settings;
   // An observer forwards the log to other observers, so it needs the group's admission rule.
-  refuseWholeIssuer(settings, "MOSAIK_GROUP_REQUIRE");
   const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
   const require = ticket.length === 0 ? undefined : { ticket };
   // The voters' limit applies. With the default, this process would stop in a group that holds more.

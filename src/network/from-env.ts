@@ -2,7 +2,6 @@ import { wrongCall } from "../env/index.ts";
 import {
   HOW_TO_REQUIRE,
   NodeSettings,
-  refuseWholeIssuer,
   tagsOf,
   ticketSources,
   ticketValidators,
@@ -58,6 +57,5 @@ export async function optionsFromEnv(overrides: NetworkOptions, variables?: Vari
 
 async function ruleOf(settings: NodeSettings): Promise<NetworkOptions["require"]> {
   const ticket = await ticketValidators(settings);
-  refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
   return ticket.length === 0 ? undefined : { ticket };
 }

@@ -14,7 +14,6 @@ export {
   commandLineOf,
   HOW_TO_REQUIRE,
   HOW_TO_SHOW,
-  refuseWholeIssuer,
   tagsOf,
   ticketSources,
   ticketValidators,

@@ -74,16 +74,18 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
  * The validators for the tickets of others. Each one must accept.
  *
  * @param prefix - of the variables: those for the network, or those for a group that the command joins
+ * @param defaultClaims - `{}` for a command that only checks a ticket, and admits no peer
  * @throws `bad-option`
  */
 export async function ticketValidators(
   settings: NodeSettings,
   prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE" = "MOSAIK_REQUIRE",
+  defaultClaims?: Claims["claims"],
 ): Promise<readonly TicketValidator[]> {
   for (const part of ["ROOTS_FILE", "NAMES", "KEYS_FILE", "ISSUER", "SUBJECT", "AUDIENCE", "CLAIMS"]) {
     const name = `${prefix}_${part}`;
     if (settings.isEmpty(name))
-      settings.warnings.add(`${name} is empty, so it does not restrict peers; set it or remove it`);
+      throw wrongSetting(`${name} is empty, so it would not restrict peers: set it or remove it`);
   }
   const roots = settings.given(`${prefix}_ROOTS_FILE`, "roots");
   const names = settings.given(`${prefix}_NAMES`);
@@ -95,27 +97,21 @@ export async function ticketValidators(
   if (isNarrowed && !hasTokens)
     throw wrongSetting(`a required subject, audience or claim needs ${prefix}_KEYS_FILE or ${prefix}_ISSUER`);
   if (roots === undefined && !hasTokens) return [];
+  const rule = { ...wanted, claims: wanted.claims ?? defaultClaims };
+  // `jwtValidator` has the same check, but its error names options.
+  if (/^https?:/i.test(issuer ?? "") && rule.subject === undefined && rule.claims === undefined) {
+    const fix = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
+    throw wrongSetting(`this process would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
+  }
   const { certificateValidator, jwtValidator } = await import("../tickets/index.ts");
   const validators: TicketValidator[] = [];
   if (roots !== undefined)
     validators.push(withSettingNames([roots], () => certificateValidator({ roots: roots.text, names: listOf(names) })));
   if (keys !== undefined)
-    validators.push(withSettingNames([keys], () => jwtValidator({ ...wanted, issuer, keys: readKey(keys) })));
+    validators.push(withSettingNames([keys], () => jwtValidator({ ...rule, issuer, keys: readKey(keys) })));
   else if (issuer !== undefined)
-    validators.push(withSettingNames([{ name: "the required issuer" }], () => jwtValidator({ ...wanted, issuer })));
+    validators.push(withSettingNames([{ name: "the required issuer" }], () => jwtValidator({ ...rule, issuer })));
   return validators;
-}
-
-/**
- * Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public.
- *
- * @throws `bad-option`
- */
-export function refuseWholeIssuer(settings: NodeSettings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
-  const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
-  if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
-  const fix = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
-  throw wrongSetting(`this process would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
 }
 
 /** The tags that this process presents. A rule may require them in addition to a ticket. */

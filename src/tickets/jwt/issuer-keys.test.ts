@@ -28,7 +28,7 @@ class Scene {
   keys = [FIRST.shown];
   state: "up" | "down" | "silent" = "up";
   requests = 0;
-  readonly validator = jwtValidatorWith({ issuer: ISSUER }, (url) => this.#get(url));
+  readonly validator = jwtValidatorWith({ issuer: ISSUER, claims: {} }, (url) => this.#get(url));
   readonly #env: Env;
 
   constructor(env: Env) {

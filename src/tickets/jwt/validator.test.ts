@@ -251,7 +251,7 @@ describe("a key that cannot be used is named in the rejection", () => {
   const signed = (key: KeyObject, kid?: string): Ticket =>
     issueJwt({ key: jwk(key, { kid }), peer: PEER.id, expiresInMs: HOUR, issuer: ISSUER });
   const published = async (keys: readonly object[], ticket: Ticket): Promise<unknown> =>
-    jwtValidatorWith({ issuer: ISSUER }, async () => ({ issuer: ISSUER, jwks_uri: ISSUER, keys })).validate(
+    jwtValidatorWith({ issuer: ISSUER, claims: {} }, async () => ({ issuer: ISSUER, jwks_uri: ISSUER, keys })).validate(
       ticket,
       PEER,
     );
@@ -308,12 +308,18 @@ describe("with several issuers", () => {
 
   it("an outage of one does not lock out the peers of another", async () => {
     const down = () => Promise.reject(new Error("down"));
-    const validator = jwtValidatorWith([{ issuer: ISSUER }, { issuer: "b", keys: P256.publicKey }], down);
+    const validator = jwtValidatorWith(
+      [
+        { issuer: ISSUER, claims: {} },
+        { issuer: "b", keys: P256.publicKey },
+      ],
+      down,
+    );
     await validator.prepare?.();
     ok(validator.validate(from("b", P256), PEER));
     await rejects(async () => validator.validate(from(ISSUER, P256), PEER), isUndecided(/cannot be fetched/));
     await rejects(
-      async () => jwtValidatorWith([{ issuer: ISSUER }], down).prepare?.(),
+      async () => jwtValidatorWith([{ issuer: ISSUER, claims: {} }], down).prepare?.(),
       isUndecided(/cannot be fetched/),
     );
   });
@@ -330,7 +336,13 @@ it("wrong options throw at once, and quote no key and no token", () => {
     [validate({}), /`keys` is missing/],
     [validate([]), /empty list/],
     [validate([{ keys: SECRET }]), /each rule in a list needs one/],
-    [validate([{ issuer: ISSUER }, { issuer: ISSUER }]), /in two rules/],
+    [validate([{ issuer: ISSUER, claims: {} }, { issuer: ISSUER }]), /in two rules/],
+    ...[{}, { subject: undefined }, { audience: "shop" }, { keys: P256.publicKey }].flatMap((more) =>
+      [{ issuer: ISSUER, ...more }, [{ issuer: ISSUER, ...more }]].map((rule): [() => unknown, RegExp] => [
+        validate(rule),
+        /any peer with a token from https:.*`claims: \{\}`/,
+      ]),
+    ),
     [validate({ issuer: ["a", "b"], keys: SECRET }), /one rule per issuer/],
     [issue({ key: RSA.privateKey, algorithm: "HS256" }), /must be RS256 or .* for this key, got HS256/],
     [validate({ keys: [] }), /empty list/],

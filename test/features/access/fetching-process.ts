@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { jwtValidator } from "../../../src/tickets/index.ts";
 
-void jwtValidator({ issuer: `${process.argv[2]}` })
+void jwtValidator({ issuer: `${process.argv[2]}`, claims: {} })
   .prepare?.()
   .catch(() => {});
 await once(process.stdin.resume(), "end");

@@ -102,7 +102,10 @@ async function isRefused(
 async function openId(t: TestContext): Promise<{ server: OpenIdServer; member: MemberOptions }> {
   const server = await OpenIdServer.start();
   t.after(() => server[Symbol.asyncDispose]());
-  return { server, member: { ticket: { url: `${server.origin}/ticket/` }, rule: { issuer: server.origin } } };
+  return {
+    server,
+    member: { ticket: { url: `${server.origin}/ticket/` }, rule: { issuer: server.origin, claims: {} } },
+  };
 }
 
 /** Starts a consumer and a producer, and waits for the first value. */
@@ -125,7 +128,7 @@ describe("a live network", { concurrency: 2 }, () => {
   it("refuses tokens that are copied, for another audience, expired, unsigned, or an HMAC of the public key", async (t) => {
     const { server, member } = await openId(t);
     const ada = await Member.start(t, () => member);
-    const rule = jwtValidator({ issuer: server.origin });
+    const rule = jwtValidator({ issuer: server.origin, claims: {} });
     const signed = (claims: object) => async (self: PeerId) => jwtTicket(await server.token(self, { ...claims }));
     const forged =
       (alg: string) =>
@@ -208,7 +211,7 @@ describe("a live network", { concurrency: 2 }, () => {
     };
     const waiting = [
       await node(t, newcomer),
-      await node(t, { ...newcomer, require: { ticket: jwtValidator({ issuer: server.origin }) } }),
+      await node(t, { ...newcomer, require: { ticket: jwtValidator({ issuer: server.origin, claims: {} }) } }),
     ];
     await ada.reports(/cannot validate tickets \(http:.* cannot be reached/);
     ada.judgeAgain();

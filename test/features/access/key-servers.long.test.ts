@@ -24,12 +24,12 @@ redirectFolders(folders);
 redirectNetwork({});
 delete process.env["KUBERNETES_SERVICE_HOST"];
 
-const prepare = async (issuer: string): Promise<void> => jwtValidator({ issuer }).prepare?.();
+const prepare = async (issuer: string): Promise<void> => jwtValidator({ issuer, claims: {} }).prepare?.();
 
 describe("an OpenID issuer", () => {
   it("rotates its key, and withdraws the old one", async () => {
     await using server = await OpenIdServer.start();
-    const validator = jwtValidator({ issuer: server.origin });
+    const validator = jwtValidator({ issuer: server.origin, claims: {} });
     const old = jwtTicket(await server.token(PEER.id));
     await validator.prepare?.();
     ok(validator.validate(old, PEER) instanceof Date);
@@ -122,7 +122,7 @@ describe("in a pod", () => {
   });
 
   it("the pod's token is reread for each ticket and each fetch", async () => {
-    const [issue, validator] = [kubernetesTicket(), jwtValidator({ issuer: CLUSTER_ISSUER })];
+    const [issue, validator] = [kubernetesTicket(), jwtValidator({ issuer: CLUSTER_ISSUER, claims: {} })];
     await validator.prepare?.();
     await issue(PEER.id);
     api.keys.rotate();
@@ -162,7 +162,7 @@ describe("in a pod", () => {
     const company = await Certificate.root("company");
     await using cluster = await KubernetesApi.start(CLUSTER_ISSUER, await company.authority("kubernetes"));
     await enter(cluster);
-    ok(await jwtValidator({ issuer: CLUSTER_ISSUER }).validate(await kubernetesTicket()(PEER.id), PEER));
+    ok(await jwtValidator({ issuer: CLUSTER_ISSUER, claims: {} }).validate(await kubernetesTicket()(PEER.id), PEER));
     for (const { pem } of [
       await company.authority("kubernetes"),
       await company.leaf("kubernetes", { keyOf: cluster.ca }),
@@ -204,8 +204,10 @@ describe("in a pod", () => {
     await using managed = await KubernetesApi.start("https://oidc.cloud.example/id/7");
     await enter(managed);
     ok(
-      (await jwtValidator({ issuer: managed.issuer }).validate(await kubernetesTicket()(PEER.id), PEER)) instanceof
-        Date,
+      (await jwtValidator({ issuer: managed.issuer, claims: {} }).validate(
+        await kubernetesTicket()(PEER.id),
+        PEER,
+      )) instanceof Date,
     );
   });
 });

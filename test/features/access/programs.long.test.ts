@@ -66,7 +66,7 @@ async function asAccount(api: KubernetesApi, account: string): Promise<NetworkOp
   const pod = await api.addPod(parent, "shop", account);
   return {
     tickets: async (self) => jwtTicket(await api.token(pod, { audiences: [`mosaik:${self}`] }, 3_600)),
-    require: { ticket: jwtValidator({ issuer: api.issuer, keys: api.keys.jwks }) },
+    require: { ticket: jwtValidator({ issuer: api.issuer, keys: api.keys.jwks, claims: {} }) },
   };
 }
 

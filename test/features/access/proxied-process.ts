@@ -20,7 +20,7 @@ else if (agentPort !== undefined) {
 }
 const keepAlive = setInterval(() => {}, 1_000);
 console.log(
-  await jwtValidator({ issuer })
+  await jwtValidator({ issuer, claims: {} })
     .prepare?.()
     .then(
       () => "fetched",

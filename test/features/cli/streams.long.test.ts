@@ -158,12 +158,12 @@ describe("a network that cannot be asked", () => {
 
 describe("mosaik beacon", () => {
   it("warns about its settings when it starts", async () => {
-    const empty = { MOSAIK_SECRET: "", MOSAIK_REQUIRE_ROOTS_FILE: "" };
+    const empty = { MOSAIK_SECRET: "" };
     const child = startMosaik(["beacon", "--listen", "127.0.0.1:0"], { env: { MOSAIK_NETWORK: "open", ...empty } });
     const ended = endOf(child);
     await once(child.stdout!, "data");
     child.kill("SIGKILL");
-    match((await ended).stderr, /MOSAIK_SECRET is empty.*MOSAIK_REQUIRE_ROOTS_FILE is empty/s);
+    match((await ended).stderr, /MOSAIK_SECRET is empty/);
   });
 
   it("relays, unless it has `--no-relay`", async () => {
