@@ -12,4 +12,5 @@ export { countPemBlocks, isKeyInBase64, isPem, parseKeyJson, pemBlocks, problemW
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
 export { PROOF_BYTES, plainSecret, problemWithSecret, Secret, secretsOf } from "./secret.ts";
 export { HeldProofs, SecretProofs } from "./secret-proofs.ts";
+export { problemWithStandIns } from "./stand-ins.ts";
 export { problemWithTokenText } from "./token-text.ts";

@@ -87,16 +87,12 @@ test("suspicious values are reported, without the secret", async () => {
   }
 });
 
-test("empty access settings and guessable or ambiguous secrets cause a warning", async (t) => {
+test("empty settings and guessable or ambiguous secrets cause a warning", async (t) => {
   const rows = [
     [{ MOSAIK_SECRET_FILE: "" }, /^MOSAIK_SECRET_FILE is empty, so this node has no secret/],
     [{ MOSAIK_DATA_DIR: "" }, /^MOSAIK_DATA_DIR is empty, so this node keeps its data in memory$/],
-    [{ MOSAIK_REQUIRE_ROOTS_FILE: "" }, /^MOSAIK_REQUIRE_ROOTS_FILE is empty/],
-    [{ MOSAIK_REQUIRE_KEYS_FILE: "", MOSAIK_REQUIRE_ISSUER: " " }, /_KEYS_FILE is empty.*_ISSUER is empty/],
-    [{ MOSAIK_REQUIRE_NAMES: "" }, /^MOSAIK_REQUIRE_NAMES is empty/],
-    [{ MOSAIK_SECRET: `\${MOSAIK_SECRET}` }, /placeholder/],
-    [{ MOSAIK_SECRET: "$(cat /run/secrets/mosaik)" }, /placeholder/],
-    [{ MOSAIK_SECRET: "/run/secrets/mosaik" }, /looks like a path/],
+    [{ MOSAIK_SECRETS_FILE: saved(`\${MOSAIK_SECRET}\n${SECRET}\n`, "rotation") }, /line 1 .* placeholder/],
+    [{ MOSAIK_SECRET: "/shop/shared/cluster" }, /looks like a path/],
     [{ MOSAIK_SECRET: " ".repeat(20) }, /fewer than 16 characters/],
     [{ MOSAIK_SECRET_FILE: saved(`\ufeff"abcde"${" ".repeat(16)}\r\n`, "short") }, /fewer than 16 characters/],
     [{ MOSAIK_SECRET: `${SECRET}\\n` }, /ends in `\\n` as text/],
@@ -126,6 +122,12 @@ test("a wrong variable is named, unless its option is overridden", async () => {
     [{ MOSAIK_SECRET_FILE: join(folder, "missing") }, /cannot read MOSAIK_SECRET_FILE \(ENOENT\)/],
     [{ MOSAIK_SECRET_FILE: " " }, /cannot read MOSAIK_SECRET_FILE/],
     [{ MOSAIK_SECRET_FILE: saved("\n") }, /MOSAIK_SECRET_FILE names an empty file/],
+    [{ MOSAIK_SECRET: `\${MOSAIK_SECRET}` }, /in MOSAIK_SECRET looks like a placeholder.* MOSAIK_SECRETS_FILE/],
+    [{ MOSAIK_SECRET_FILE: saved("/run/secrets/mosaik\n", "path") }, /in MOSAIK_SECRET_FILE looks like a path/],
+    [{ MOSAIK_REQUIRE_ISSUER: "https://issuer.invalid", MOSAIK_REQUIRE_KEYS_FILE: "jwks" }, /would admit any peer/],
+    [{ MOSAIK_REQUIRE_ROOTS_FILE: "" }, /^MOSAIK_REQUIRE_ROOTS_FILE is empty/],
+    [{ MOSAIK_REQUIRE_ROOTS_FILE: "ca.crt", MOSAIK_REQUIRE_NAMES: "" }, /^MOSAIK_REQUIRE_NAMES is empty/],
+    [{ MOSAIK_REQUIRE_KEYS_FILE: "issuer.pub", MOSAIK_REQUIRE_SUBJECT: " " }, /^MOSAIK_REQUIRE_SUBJECT is empty/],
     [{ MOSAIK_TICKET_PROGRAM: "get-token" }, /admit peers that have none/],
     [{ MOSAIK_REQUIRE_ISSUER: "https://issuer.invalid" }, /would admit any peer/],
   ] as const;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { LIMITS, MosaikError, type OneOrMore, wrongCall } from "../env/index.ts";
-import { isGarbled, NOT_UTF8, plainSecret, problemWithSecret } from "../identity/index.ts";
+import { isGarbled, NOT_UTF8, plainSecret, problemWithSecret, problemWithStandIns } from "../identity/index.ts";
 import { misspellingIn } from "./variable-names.ts";
 
 /** Variables of the environment, by name. */
@@ -196,7 +196,7 @@ export class NodeSettings {
 
   #checkQuotes(variable: string, text: string): string {
     // A token is a secret, which has its own rules.
-    if (!/^(["']).*\1$/s.test(text) || /^MOSAIK_(HTTP|SQL|SQL_READ)_TOKEN$/.test(variable)) return text;
+    if (!/^(["']).*\1$/s.test(text) || /^MOSAIK_(HTTP|SQL|SQL_READ|METRICS)_TOKEN$/.test(variable)) return text;
     const inner = hasInvalidQuotes(variable, text) ? QUOTED.exec(text)?.[2]?.trim() : undefined;
     // Empty claims and paths stay an error, because a missing rule or secret would admit more peers.
     const isStripped = inner !== undefined && (inner !== "" || !/_(CLAIMS|FILE|PROGRAM|DIR)$/.test(variable));
@@ -262,6 +262,9 @@ export class NodeSettings {
     if (isGarbled(text)) throw wrongSetting(`${name} ${NOT_UTF8}`);
     if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
       this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
+    const rotation = variable === "MOSAIK_SECRET" ? "rotate it with MOSAIK_SECRETS_FILE" : "replace it on all members";
+    const mistake = problemWithStandIns([plainSecret(text)], rotation);
+    if (mistake !== undefined) throw wrongSetting(`the secret in ${name} ${mistake}`);
     const problem = problemWithSecret(text);
     if (problem !== undefined) this.warnings.add(`the secret in ${name} ${problem}`);
     const lines = text.split("\n").filter((line) => line.trim() !== "").length;

@@ -1,6 +1,7 @@
 /** Bearer tokens, for the gateway and for the `/metrics` route of `mosaik serve`. */
 import { timingSafeEqual } from "node:crypto";
 import { badOption, kindOf, type OneOrMore } from "../../env/index.ts";
+import { problemWithStandIns } from "../../identity/index.ts";
 
 const LENGTH_MIN = 16;
 /** Tokens are compared at one length, so that the time does not reveal theirs. */
@@ -26,6 +27,8 @@ export function withoutQuotes(token: string): string {
 export function tokenCheck(tokens: OneOrMore<string>): (token: string) => boolean {
   const texts = [tokens].flat().map(checkToken).map(withoutQuotes);
   if (texts.length === 0) throw badOption("token", "must not be an empty list");
+  const problem = problemWithStandIns(texts);
+  if (problem !== undefined) throw badOption("token", problem);
   // A longer token is cut off, but only after a character that makes it differ. That takes up to four bytes.
   const bytes = Math.max(PADDED_BYTES_MIN, ...texts.map(({ length }) => length + 4));
   const known = texts.map((text) => pad(text, Buffer.alloc(bytes)));
@@ -36,7 +39,8 @@ export function tokenCheck(tokens: OneOrMore<string>): (token: string) => boolea
   };
 }
 
-function checkToken(token: unknown): string {
+/** @throws `bad-option` */
+export function checkToken(token: unknown): string {
   if (typeof token !== "string") throw badOption("token", `must be a string, got ${kindOf(token)}`);
   if (token.length < LENGTH_MIN)
     throw badOption(

@@ -1,6 +1,13 @@
-import { equal } from "node:assert/strict";
+import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { tokenCheck } from "./index.ts";
+
+test("a placeholder or a path is rejected as the token, except during a rotation", () => {
+  for (const old of [`\${GATEWAY_TOKEN}`, '"/run/secrets/token"']) {
+    throws(() => tokenCheck(old), { code: "bad-option", message: /looks like a (placeholder|path)/ });
+    equal(tokenCheck([old, "another-token-that-works"])(old), true);
+  }
+});
 
 test("only a whole token matches, whatever its length", () => {
   for (const length of [16, 252, 253, 256, 1_000]) {
