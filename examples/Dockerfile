@@ -8,5 +8,7 @@ COPY --chown=1000:1000 main.mjs /app/
 VOLUME /data
 # The base image's `node` user. Kubernetes can only enforce `runAsNonRoot` for a numeric id.
 USER 1000:1000
-EXPOSE 7000 8080
+# The examples serve /metrics on this port. Do not publish it.
+ENV SCRAPE_PORT=9464
+EXPOSE 7000 8080 9464
 CMD ["node", "/app/main.mjs"]

@@ -20,7 +20,7 @@ const Visits = defineMachine("visits", {
 
 const network = await Network.fromEnv("shop");
 const visits = network.groups.join("visits", { machine: Visits });
-// Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
+// Serves /livez and /readyz. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);
 
 const server = createServer((request, response) => health(request, response, () => void answer(request, response)));
@@ -38,6 +38,9 @@ async function answer({ method }: IncomingMessage, response: ServerResponse): Pr
 server.listen(Number(process.env["PORT"] ?? 8080));
 await once(server, "listening");
 console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
+
+// /metrics has its own port, because the one above may be public.
+if (process.env["SCRAPE_PORT"]) createServer(handler(network)).listen(Number(process.env["SCRAPE_PORT"]));
 
 process.once("SIGTERM", async () => {
   await closeServer(server); // stops listening, and gives the requests in flight up to 10 s

@@ -13,6 +13,8 @@ spec:
   ports:
     - name: mosaik
       port: 7000
+    - name: metrics
+      port: 9464
 ---
 # The service for clients, which routes only to ready members.
 apiVersion: v1
@@ -109,6 +111,8 @@ spec:
               containerPort: 7000
             - name: http
               containerPort: 8080
+            - name: metrics
+              containerPort: 9464
           readinessProbe:
             httpGet:
               path: /readyz?group=visits

@@ -22,7 +22,7 @@ const shop = new Shop(group);
 const shutdown = new AbortController();
 
 const app = express();
-app.use(handler(network)); // /livez, /readyz and /metrics
+app.use(handler(network)); // /livez and /readyz
 app.get("/status", (_, response) => {
   const { isLeader, term, position, members } = group;
   response.json({ peer: network.peerId, addresses: network.status().addresses, isLeader, term, position, members });

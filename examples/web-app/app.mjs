@@ -41,7 +41,7 @@ const io = new Server(server, {
   adapter: socketAdapter(ClusterAdapterWithHeartbeat, network),
 });
 
-app.use(handler(network)); // /livez, /readyz and /metrics
+app.use(handler(network)); // /livez and /readyz
 app.use(rateLimit({ windowMs: 60_000, limit: Number(process.env.RATE_LIMIT ?? 600), store: rateLimitStore(web) }));
 const secret = process.env.COOKIE_SECRET ?? "only to try it out";
 app.use(session({ store: sessionStore(session.Store, web), secret, resave: false, saveUninitialized: false }));

@@ -12,8 +12,9 @@ it("fetchHandler answers a Request as handler does", async () => {
   const paths = ["/livez", "/readyz?group=web", "/readyz?group=other", "/metrics", "/"];
   deepEqual(
     paths.map((path) => ask(path).status),
-    [200, 200, 503, 200, 404],
+    [200, 200, 503, 404, 404],
   );
+  equal(fetchHandler(network, { metrics: true })(new Request("http://localhost/metrics")).status, 200);
   equal(ask("/livez", "POST").status, 404);
   const { body, headers } = ask("/livez", "HEAD");
   deepEqual([body, headers.get("content-length"), headers.get("cache-control")], [null, "3", "no-store"]);

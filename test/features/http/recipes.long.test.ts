@@ -41,7 +41,7 @@ async function start<Exports>(t: TestContext, heading: string, file: string, mod
 
 async function checkServing(get: (path: string) => Promise<Response> | Response, formGroup: () => unknown) {
   const statusOf = async (path: string): Promise<number> => (await get(path)).status;
-  deepEqual([await statusOf("/livez"), await statusOf("/readyz"), await statusOf("/metrics")], [200, 503, 200]);
+  deepEqual([await statusOf("/livez"), await statusOf("/readyz"), await statusOf("/metrics")], [200, 503, 404]);
   formGroup();
   deepEqual(await (await get("/")).json(), { visits: 1 });
   while ((await statusOf("/readyz")) !== 200) await new Promise((resolve) => setTimeout(resolve, 20));

@@ -11,6 +11,8 @@ import { Network } from "../../../src/index.ts";
 const DEADLINE_MS = 60_000;
 const within = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(DEADLINE_MS) });
 
+const METRICS = /^200 # HELP mosaik_clock_offset_seconds .*\n/;
+
 const ends: (() => Promise<unknown>)[] = [];
 after(async () => {
   for (const end of ends.reverse()) await end();
@@ -44,7 +46,7 @@ describe("one handler for all web servers", () => {
   const answers = async (ask: (path: string, method?: string) => Promise<string>): Promise<void> => {
     equal(await ask("/livez"), "200 ok");
     equal(await ask("/readyz?group="), "503 group  is not open on this node");
-    match(await ask("/metrics"), /^200 # HELP mosaik_clock_offset_seconds .*\n/);
+    equal(await ask("/metrics"), "200 the program's own");
     equal(await ask("/livez", "HEAD"), "200 ");
     equal(await ask("/orders"), "200 the program's own");
     equal(await ask("/livez", "POST"), "200 the program's own");
@@ -57,19 +59,22 @@ describe("one handler for all web servers", () => {
     );
     const ask = await serve(health);
     equal(await ask("/livez"), "200 ok");
+    match(await ask("/metrics"), METRICS);
     for (const path of ["/", "/orders", "/api/livez", "//", "/?x=%", "/livez/"])
       equal(await ask(path), "404 not found");
   });
 
   it("Express, also below a path", async () => {
     const app = express();
-    const health = handler(await open());
+    const network = await open();
+    const health = handler(network);
     app.use(health);
-    app.use("/internal", health);
+    app.use("/internal", handler(network, { metrics: true }));
     app.use((_, response) => void response.send("the program's own"));
     const ask = await asking(app.listen(0, "127.0.0.1"));
     await answers(ask);
     equal(await ask("/internal/livez"), "200 ok");
+    match(await ask("/internal/metrics"), METRICS);
   });
 
   it("Fastify, as a hook and as a route", async () => {
@@ -85,6 +90,26 @@ describe("one handler for all web servers", () => {
     await routed.listen({ port: 0, host: "127.0.0.1" });
     ends.push(() => routed.close());
     equal(await (await asking(routed.server))("/livez"), "200 ok");
+  });
+
+  it("hides the metrics if it gets the requests that the application leaves over, or is told to", async () => {
+    const network = await open();
+    const health = handler(network);
+    const app = fastify();
+    app.get("/*", health);
+    await app.listen({ port: 0, host: "127.0.0.1" });
+    ends.push(() => app.close());
+    // Socket.IO replaces a server's listener with one that calls it like this.
+    const wrapped: Server = createServer((request, response) => health.call(wrapped, request, response));
+    for (const ask of [
+      await serve((request, response) => (request.url === "/" ? response.end() : health(request, response))),
+      await asking(app.server),
+      await asking(wrapped.listen(0, "127.0.0.1")),
+      await serve(handler(network, { metrics: false })),
+    ])
+      equal(await ask("/metrics"), "404 not found: to serve /metrics here, pass `{ metrics: true }`");
+    for (const options of [{ metrics: "false" }, { metric: true }])
+      throws(() => handler(network, options as never), { code: "bad-option", message: /`metrics`/ });
   });
 
   it("says what is wrong with its argument", async () => {

@@ -50,6 +50,7 @@ export async function bundle(entryPoints: Record<string, string>, outdir: string
 export interface Member {
   readonly process: Child;
   readonly url: string;
+  readonly metricsUrl: string;
 }
 
 /**
@@ -89,12 +90,14 @@ export class Cluster implements AsyncDisposable {
     this.#hosts[name] = [...new Set([...(this.#hosts[name] ?? []), address])];
     writeFileSync(this.#path("hosts"), JSON.stringify(this.#hosts));
     const nodeArgs = ["--import", this.#path("names.mjs"), this.#path("main.mjs"), ...args];
+    const scrapePort = await freePort();
     const child = Child.node(`member ${number}`, nodeArgs, {
-      env: this.#envOf(number, name, address),
+      env: { ...this.#envOf(number, name, address), SCRAPE_PORT: `${scrapePort}` },
       output: "lines",
     });
     this.#children.push(child);
-    return { process: child, url: (await child.firstLine("its URL", START_MS)).replace(/\/$/, "") };
+    const url = (await child.firstLine("its URL", START_MS)).replace(/\/$/, "");
+    return { process: child, url, metricsUrl: `http://127.0.0.1:${scrapePort}/metrics` };
   }
 
   dataDirOf(number: number): string {
@@ -145,8 +148,8 @@ export function untilReady({ url }: Member, group = "visits"): Promise<void> {
   return untilAnswer(`${url}/readyz?group=${group}`, /^200 /);
 }
 
-export function untilVoters({ url }: Member, count: number, group = ""): Promise<void> {
-  return untilAnswer(`${url}/metrics`, new RegExp(`^mosaik_group_voters\\{.*group="${group}.*\\} ${count}$`, "m"));
+export function untilVoters({ metricsUrl }: Member, count: number, group = ""): Promise<void> {
+  return untilAnswer(metricsUrl, new RegExp(`^mosaik_group_voters\\{.*group="${group}.*\\} ${count}$`, "m"));
 }
 
 async function untilAnswer(url: string, wanted: RegExp): Promise<void> {

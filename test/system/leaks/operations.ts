@@ -185,7 +185,7 @@ export function clientsAndAdapters({ network, group, gatewayUrl, signal, own }: 
   const limits = rateLimitStore(group, { timeoutMs: LONG_MS });
   limits.init({ windowMs: 100 });
   const keyv = keyvStore(group, { evictAboveBytes: 10_000, timeoutMs: LONG_MS });
-  const health = fetchHandler(network);
+  const health = fetchHandler(network, { metrics: true });
   return {
     "set, get and delete": async (n) => {
       await map.set(`k${n}`, n, { signal });

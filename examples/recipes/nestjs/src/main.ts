@@ -6,6 +6,6 @@ import { AppModule } from "./app.module.js";
 import { NETWORK } from "./mosaik.module.js";
 
 const app = await NestFactory.create(AppModule);
-app.use(handler(app.get<Network>(NETWORK))); // serves /livez, /readyz and /metrics, ahead of all guards
+app.use(handler(app.get<Network>(NETWORK))); // serves /livez and /readyz, ahead of all guards
 app.enableShutdownHooks();
 await app.listen(process.env.PORT ?? 8080, process.env.HOST ?? "127.0.0.1");

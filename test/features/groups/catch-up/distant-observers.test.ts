@@ -68,7 +68,7 @@ async function cutFromLeader({ sim, ada, far }: Cluster): Promise<void> {
 
 play("an observer that cannot reach the leader is offline and says why, but stays ready", async (cluster) => {
   const { sim, bob, far } = cluster;
-  const handle = fetchHandler(far.network);
+  const handle = fetchHandler(far.network, { metrics: true });
   const probe = (): number[] =>
     ["/readyz", "/readyz?group=orders"].map((path) => handle(new Request(`http://far${path}`)).status);
   await cutFromLeader(cluster);

@@ -9,7 +9,7 @@ import { type HttpHandler, handler } from "mosaik/http";
 const network = await Network.create("web", { listen: "127.0.0.1:0", logger: false });
 network.collections.join("web", { expect: 1 });
 await network.when.ready();
-const health: HttpHandler = handler([network]);
+const health: HttpHandler = handler([network], { metrics: true });
 const server = createServer((request, response) => health(request, response, () => response.writeHead(418).end()));
 await once(server.listen(0, "127.0.0.1"), "listening");
 const get = (path: string) => fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);

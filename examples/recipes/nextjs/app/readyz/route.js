@@ -1,5 +1,5 @@
 /**
- * Copy this file to `app/livez/` and `app/metrics/` if you need those paths.
+ * Copy this file to `app/livez/` if you need that path.
  */
 import { cluster } from "../../cluster.js";
 
