@@ -9,10 +9,11 @@ x-server: &server
     MOSAIK_NETWORK: shop
     MOSAIK_SECRET_FILE: /run/secrets/mosaik
     MOSAIK_HTTP_TOKEN_FILE: /run/secrets/token
+    MOSAIK_METRICS_TOKEN_FILE: /run/secrets/metrics-token
     MOSAIK_LISTEN: "[::]:7000"
     MOSAIK_BOOTSTRAP: shop-1:7000,shop-2:7000,shop-3:7000
     MOSAIK_DATA_DIR: /data
-  secrets: [mosaik, token]
+  secrets: [mosaik, token, metrics-token]
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 5s
@@ -44,3 +45,5 @@ secrets:
     file: ./secret
   token:
     file: ./token
+  metrics-token:
+    file: ./metrics-token

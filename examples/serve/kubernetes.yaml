@@ -108,6 +108,13 @@ spec:
                 secretKeyRef:
                   name: mosaik
                   key: token
+            # For Prometheus. Without this key, nothing can read /metrics.
+            - name: MOSAIK_METRICS_TOKEN
+              valueFrom:
+                secretKeyRef:
+                  name: mosaik
+                  key: metrics-token
+                  optional: true
             - name: MOSAIK_NETWORK
               value: shop
             # All IPv6 and IPv4 addresses. Also works on a host without IPv6.

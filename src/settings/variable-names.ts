@@ -11,7 +11,7 @@ export const VARIABLE_NAMES: readonly string[] = [
   ..."CERTIFICATE_FILE CERTIFICATE_KEY_FILE KUBERNETES_TICKET ISSUER_KEY_FILE TICKET_PROGRAM".split(" "),
   ...CLAIMS.map((name) => `TICKET_${name}`),
   ...RULE.flatMap((name) => [`REQUIRE_${name}`, `GROUP_REQUIRE_${name}`]),
-  ..."HTTP SQL SQL_READ".split(" ").flatMap((name) => [`${name}_TOKEN`, `${name}_TOKEN_FILE`]),
+  ..."HTTP SQL SQL_READ METRICS".split(" ").flatMap((name) => [`${name}_TOKEN`, `${name}_TOKEN_FILE`]),
   ..."ACCESS_KEY_ID SECRET_ACCESS_KEY SESSION_TOKEN CREDENTIALS_PROGRAM REGION ENDPOINT_URL VIRTUAL_HOST"
     .split(" ")
     .map((name) => `S3_${name}`),

@@ -62,6 +62,7 @@ class Server:
         self._command = [*COMMAND, "serve", "shop", *COLLECTIONS, "--http", address, "--listen", peer]
         self._command += ["--expect", str(len(peers))]
         self._env = {"MOSAIK_HTTP_TOKEN": TOKEN, "MOSAIK_BOOTSTRAP": ",".join(peers), "MOSAIK_LOG": "error"}
+        self._env["MOSAIK_SECRET"] = "a-secret-for-this-test-only"
         self.start()
 
     def start(self) -> None:

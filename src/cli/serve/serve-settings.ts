@@ -3,8 +3,8 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { LIMITS } from "../../env/index.ts";
-import { tokenCheck } from "../../gateway/tokens/index.ts";
-import { plainSecret, problemWithSecret } from "../../identity/index.ts";
+import { checkToken, tokenCheck } from "../../gateway/tokens/index.ts";
+import { plainSecret, problemWithSecret, problemWithStandIns } from "../../identity/index.ts";
 import {
   type CollectionDefinition,
   defineCell,
@@ -142,12 +142,14 @@ export function tokensOf(settings: Settings, variable: string): readonly string[
     throw wrongUsage(`clients need a token: ${generate}, and set ${variable}_FILE or ${variable}`);
   const { name, tokens } = given;
   if (tokens.length === 0) throw wrongUsage(`${name} has no token: ${generate}`);
+  const mistake = problemWithStandIns(tokens);
+  if (mistake !== undefined) throw wrongUsage(`the token in ${name} ${mistake}`);
   const secrets = [settings.secret, settings.groupSecret].flat().map((secret) => plainSecret(secret ?? ""));
   for (const token of tokens) {
     const subject = `a token in ${name}`;
     if (token.includes(variable)) throw wrongUsage(`${subject} contains the variable's name: keep only the value`);
     if (token.includes(" ")) throw wrongUsage(`${subject} contains a space: give each token and comment its own line`);
-    orUsage(() => tokenCheck(token), `${subject} must have at least 16 characters, all of them ASCII: ${generate}`);
+    orUsage(() => checkToken(token), `${subject} must have at least 16 characters, all of them ASCII: ${generate}`);
     if (secrets.includes(token))
       throw wrongUsage(`${subject} is also the members' secret, so a client could join them: ${generate}`);
     const problem = problemWithSecret(token);
@@ -177,6 +179,16 @@ export function readTokens(
 /** Like `tokensOf`, but undefined if neither variable is set. */
 export function optionalTokensOf(settings: Settings, variable: string): readonly string[] | undefined {
   return (settings.given(`${variable}_FILE`) ?? settings.given(variable)) && tokensOf(settings, variable);
+}
+
+/** Returns a check for the tokens that may read `/metrics`. None of them gives access to the data. */
+export function metricsTokenCheck(settings: Settings, clientTokens: readonly unknown[]): (token: string) => boolean {
+  const tokens = optionalTokensOf(settings, "MOSAIK_METRICS_TOKEN");
+  if (tokens?.some((token) => clientTokens.includes(token)))
+    throw wrongUsage(
+      "a token in MOSAIK_METRICS_TOKEN is also a client's token, so monitoring could access the data: generate one with `mosaik secret`",
+    );
+  return tokens === undefined ? () => false : tokenCheck(tokens);
 }
 
 function readText(name: string, path: string): string {

@@ -5,6 +5,8 @@ import { startMain } from "./in-process.ts";
 import { startMosaik } from "./mosaik.ts";
 
 export const TOKEN = "a-token-for-this-test-only";
+export const SECRET = "a-secret-for-this-test-only";
+export const METRICS_TOKEN = "a-token-for-the-metrics";
 
 export function post(url: string, request: object, token = TOKEN): Promise<Response> {
   return fetch(url, { method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(request) });
@@ -19,7 +21,11 @@ export async function untilReady(url: string): Promise<void> {
 export async function serveHere(args: readonly string[], variables: Variables = { MOSAIK_HTTP_TOKEN: TOKEN }) {
   const stopping = new AbortController();
   const all = ["serve", "shop", "--http", "localhost:0", "--expect", "1", "--json", ...args];
-  const { printed, ended } = startMain(all, variables, stopping.signal);
+  const { printed, ended } = startMain(
+    all,
+    { MOSAIK_SECRET: SECRET, MOSAIK_METRICS_TOKEN: METRICS_TOKEN, ...variables },
+    stopping.signal,
+  );
   while (printed.stdout === "") await sleep(5);
   const { url, addresses } = JSON.parse(printed.stdout) as { url?: string; addresses: string[] };
   if (url === undefined) throw new Error(printed.stdout);
@@ -34,7 +40,7 @@ export async function serveHere(args: readonly string[], variables: Variables = 
 export async function serveThree(children: Children, collections: readonly string[]) {
   const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
   const peers = addresses.splice(3);
-  const env = { MOSAIK_BOOTSTRAP: peers.join(), MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_LOG: "error" };
+  const env = { MOSAIK_BOOTSTRAP: peers.join(), MOSAIK_SECRET: SECRET, MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_LOG: "error" };
   return Promise.all(
     peers.map(async (peer, at) => {
       const args = ["serve", "shop", ...collections, "--listen", peer, "--http", `${addresses[at]}`];

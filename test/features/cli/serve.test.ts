@@ -8,7 +8,9 @@ import { after, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Certificate } from "../../support/access/authority.ts";
 import { runMain, startMain } from "./in-process.ts";
-import { post, serveHere, TOKEN, untilReady } from "./serve-kit.ts";
+import { METRICS_TOKEN, post, SECRET, serveHere, TOKEN, untilReady } from "./serve-kit.ts";
+
+const CREDENTIALS = { MOSAIK_SECRET: SECRET, MOSAIK_HTTP_TOKEN: TOKEN };
 
 describe("mosaik serve", () => {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-serve-"));
@@ -23,7 +25,7 @@ describe("mosaik serve", () => {
   async function isRejected(args: readonly string[], message: RegExp, variables = {}): Promise<void> {
     const all = ["serve", "--http", "127.0.0.1:0", "--expect", "1", ...args];
     // If it starts by mistake, it stops immediately.
-    const { ended, printed } = startMain(all, { MOSAIK_HTTP_TOKEN: TOKEN, ...variables }, AbortSignal.abort());
+    const { ended, printed } = startMain(all, { ...CREDENTIALS, ...variables }, AbortSignal.abort());
     equal(await ended, 2, String(message));
     match(printed.stderr, message);
     ok(!printed.stderr.includes(TOKEN));
@@ -53,9 +55,12 @@ describe("mosaik serve", () => {
     await using second = await serveHere([...args, "--max-bytes", "1.5MiB"]);
     await untilReady(second.url);
     match(await (await post(second.url, { calls: [["my:map", "get", "k"]] })).text(), /"result":1\b/);
-    const { stdout } = await runMain(["get", "shop", "--network", "shop", "--at", second.addresses.join()]);
+    const { stdout } = await runMain(
+      ["get", "shop", "--network", "shop", "--at", second.addresses.join()],
+      CREDENTIALS,
+    );
     for (const kind of kinds) match(stdout, new RegExp(`my:${kind}\\s+${kind}\\s`));
-    match(await (await metrics(second.url, TOKEN)).text(), /^mosaik_group_collections_\w+\{.*\} 1572864$/m);
+    match(await (await metrics(second.url, METRICS_TOKEN)).text(), /^mosaik_group_collections_\w+\{.*\} 1572864$/m);
   });
 
   it("answers probes without a token while it waits for the others, and protects /metrics", async () => {
@@ -74,8 +79,26 @@ describe("mosaik serve", () => {
       [200, 503, 401, 401],
     );
     equal(replies[0]?.headers.get("keep-alive"), "timeout=620");
-    match(await (await metrics(server.url, TOKEN)).text(), /network="mall"/);
+    match(await (await metrics(server.url, METRICS_TOKEN)).text(), /network="mall"/);
     await isRejected(["shop", "map:a", "--http", new URL(server.url).host], /EADDRINUSE.*different `--http`/);
+  });
+
+  it("keeps the token for metrics apart from those for data", async () => {
+    const [sql, read] = [`${TOKEN}-sql`, `${TOKEN}-read`];
+    const tokens = { MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_SQL_TOKEN: sql, MOSAIK_SQL_READ_TOKEN: read };
+    const served = ["map:stock", "database:orders"];
+    await using server = await serveHere(served, tokens);
+    await untilReady(server.url);
+    equal((await metrics(server.url, METRICS_TOKEN)).status, 200);
+    equal((await post(server.url, { calls: [["stock", "clear"]] }, METRICS_TOKEN)).status, 401);
+    equal((await post(`${server.url}orders/v2/pipeline`, { requests: [] }, METRICS_TOKEN)).status, 401);
+    for (const token of [TOKEN, sql, read]) {
+      equal((await metrics(server.url, token)).status, 401);
+      await isRejected(["shop", ...served], /also a client's token/, { ...tokens, MOSAIK_METRICS_TOKEN: token });
+    }
+    await using unmonitored = await serveHere(["map:stock"], { ...CREDENTIALS, MOSAIK_METRICS_TOKEN: undefined });
+    for (const token of [TOKEN, ""])
+      match(await (await metrics(unmonitored.url, token)).text(), /wrong token.*MOSAIK_METRICS_TOKEN/);
   });
 
   it("rejects a token file in UTF-16, with or without a BOM", async () => {
@@ -96,7 +119,6 @@ describe("mosaik serve", () => {
     for (const token of [`${TOKEN}-1`, `${TOKEN}-2`, `#${TOKEN}-3`, `${TOKEN}-4`, TOKEN]) {
       const status = /[12]$/.test(token) ? 200 : 401;
       equal((await post(server.url, { calls: [["stock", "size"]] }, token)).status, status);
-      equal((await metrics(server.url, token)).status, status);
     }
     match(server.printed.stderr, /MOSAIK_HTTP_TOKEN is ignored/);
   });
@@ -114,23 +136,25 @@ describe("mosaik serve", () => {
     await isRejected(["shop", ","], /KIND:NAME is missing/);
   });
 
-  it("takes `--expect` from MOSAIK_EXPECT, and reports a member port without a secret", async () => {
+  it("takes `--expect` from MOSAIK_EXPECT, and does not open its member port without a secret", async () => {
     const run = async (variables: object, ...args: string[]) => {
       const all = ["serve", "shop", "map:a", "--http", "127.0.0.1:0", ...args];
-      const { ended, printed } = startMain(all, { MOSAIK_HTTP_TOKEN: TOKEN, ...variables }, AbortSignal.abort());
+      const { ended, printed } = startMain(all, { ...CREDENTIALS, ...variables }, AbortSignal.abort());
       return `${await ended} ${printed.stderr}`;
     };
-    match(
-      await run({ MOSAIK_EXPECT: '"1"\r' }),
-      /^0 .*member port \(127.0.0.1:\d+\) is open to other users of this host/s,
-    );
+    match(await run({ MOSAIK_EXPECT: '"1"\r' }), /^0 /);
+    for (const args of [[], ["--insecure"]])
+      match(
+        await run({ MOSAIK_EXPECT: "1", MOSAIK_SECRET: "" }, ...args),
+        /^2 .*members need a secret.*MOSAIK_SECRET/s,
+      );
     match(await run({ MOSAIK_EXPECT: "1" }, "--expect", "3"), /^2 .*could never find the others/);
     match(await run({ MOSAIK_EXPECT: "three" }), /^2 .*MOSAIK_EXPECT must be/);
     for (const name of ["MOSAIK_SECRET", "MOSAIK_GROUP_SECRET"])
-      equal(await run({ MOSAIK_EXPECT: "1", [name]: "a-secret-for-this-test-only" }), "0 ");
+      equal(await run({ MOSAIK_EXPECT: "1", MOSAIK_SECRET: undefined, [name]: SECRET }), "0 ");
 
     const stopping = new AbortController();
-    const variables = { MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_EXPECT: "1" };
+    const variables = { ...CREDENTIALS, MOSAIK_EXPECT: "1" };
     const { ended, printed } = startMain(
       ["serve", "shop", "map:a", "--http", "127.0.0.1:0"],
       variables,
@@ -174,6 +198,8 @@ describe("mosaik serve", () => {
       [{ MOSAIK_HTTP_TOKEN: "" }, /clients need a token/],
       [{ MOSAIK_HTTP_TOKEN: `${TOKEN},short` }, /at least 16/],
       [{ MOSAIK_HTTP_TOKEN: `${TOKEN} # old` }, /contains a space/],
+      [{ MOSAIK_HTTP_TOKEN: "/run/secrets/token" }, /token in MOSAIK_HTTP_TOKEN looks like a path/],
+      [{ MOSAIK_GROUP_SECRET: `\${GROUP_SECRET_1}` }, /in MOSAIK_GROUP_SECRET looks like a placeholder/],
       [{ MOSAIK_SECRET: `${TOKEN}\n` }, /also the members' secret/],
       [{ MOSAIK_SECRETS_FILE: saved("secrets", `a different secret\r\n${TOKEN}\r\n`) }, /also the members' secret/],
       [{ MOSAIK_HTTP_TOKEN_FILE: TOKEN }, /cannot read MOSAIK_HTTP_TOKEN_FILE \(ENOENT\)/],

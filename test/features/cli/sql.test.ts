@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { LibsqlServer } from "../../../src/sqlite/libsql/server.ts";
 import { runMain } from "./in-process.ts";
-import { serveHere, TOKEN } from "./serve-kit.ts";
+import { METRICS_TOKEN, serveHere, TOKEN } from "./serve-kit.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mosaik-sql-"));
 const variables = { MOSAIK_SQL_TOKEN: TOKEN };
@@ -21,7 +21,7 @@ after(async () => {
 it("a server without collections has a probe and metrics, and `--json` keeps columns of one name", async () => {
   const { stdout } = await runMain(["sql", "orders", "SELECT 1 id, 2 id", "--json", "--url", served.url], variables);
   deepEqual(JSON.parse(stdout).results[0].rows, [{ id: 1, "id:2": 2 }]);
-  const headers = { authorization: `Bearer ${TOKEN}` };
+  const headers = { authorization: `Bearer ${METRICS_TOKEN}` };
   for (const path of ["readyz?group=orders", "metrics"])
     equal((await fetch(`${served.url}${path}`, { method: "HEAD", headers })).status, 200, path);
 });

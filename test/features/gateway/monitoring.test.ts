@@ -6,7 +6,7 @@ import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { runMain } from "../cli/in-process.ts";
-import { post, serveHere, TOKEN, untilReady } from "../cli/serve-kit.ts";
+import { METRICS_TOKEN, post, SECRET, serveHere, TOKEN, untilReady } from "../cli/serve-kit.ts";
 
 const headers = { authorization: `Bearer ${TOKEN}` };
 
@@ -16,14 +16,18 @@ it("metrics and `status` count a gateway's requests, repeats and sessions", asyn
   const request = { session: TOKEN, seq: 1, calls: [["stock", "increment", "tea"]] };
   for (const token of [TOKEN, TOKEN, TOKEN, "wrong"]) await post(server.url, request, token);
   const watch = await post(server.url, { watch: ["stock", {}] });
-  const text = await (await fetch(`${server.url}metrics`, { headers })).text();
+  const text = await (
+    await fetch(`${server.url}metrics`, { headers: { authorization: `Bearer ${METRICS_TOKEN}` } })
+  ).text();
   for (const [name, value] of Object.entries({
     ...{ 'requests_total.*"200"': 4, 'requests_total.*"401"': 1, 'requests_total.*"503"': 0, calls_total: 3 },
     ...{ repeats_total: 2, open_requests: 1, watches: 1, "sessions\\{": 1, sessions_full: 0 },
   }))
     match(text, new RegExp(`^mosaik_gateway_${name}.* ${value}$`, "m"));
 
-  const { stdout } = await runMain(["status", "--json", "--network", "shop", "--at", server.addresses.join()]);
+  const { stdout } = await runMain(["status", "--json", "--network", "shop", "--at", server.addresses.join()], {
+    MOSAIK_SECRET: SECRET,
+  });
   const { groups, nodes } = JSON.parse(stdout);
   const { gateways, sessions } = groups[0].collections;
   deepEqual(gateways, [

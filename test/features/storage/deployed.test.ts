@@ -108,7 +108,7 @@ test("`mosaik serve` and `mosaik vote` follow the same rule", async (t) => {
   const serve = ["serve", "--http", "127.0.0.1:0", "--expect", "1", "shop"];
   for (const args of [[...serve, "map:stock"], [...serve, "database:shop"], VOTE]) {
     const run = async (flags: readonly string[], variables = {}): Promise<[number, string]> => {
-      const tokens = { MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_SQL_TOKEN: TOKEN, ...variables };
+      const tokens = { MOSAIK_SECRET: `${TOKEN}-2`, MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_SQL_TOKEN: TOKEN, ...variables };
       const { ended, printed } = startMain([...args, ...flags], tokens, AbortSignal.abort());
       return [await ended, printed.stderr];
     };

@@ -14,12 +14,13 @@ function blocksOf(language: string, page: string, heading?: string): readonly st
 
 /** Types the page's first `sh` block, and waits for the server's URL. */
 function serve(page: string): readonly Step[] {
-  const [token = "", server = ""] = blocksOf("sh", page)[0]?.split("\n") ?? [];
+  const [secret = "", token = "", server = ""] = blocksOf("sh", page)[0]?.split("\n") ?? [];
   ok(server.endsWith(" &"));
   const { options, path } = program("src/cli/index.ts");
   const cli = [process.execPath, ...options, path].map((word) => JSON.stringify(word)).join(" ");
   return [
     { command: `npx() { shift 3; ${cli} "$@"; }`, printed: [] },
+    { command: secret, printed: [] },
     { command: token, printed: [] },
     {
       command: `${server.slice(0, -2)} --http 127.0.0.1:8000 | { head -n 1; cat > /dev/null; } &`,

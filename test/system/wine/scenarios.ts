@@ -21,6 +21,7 @@ const env = {
   ...process.env,
   MOSAIK_NETWORK: "shop",
   MOSAIK_BOOTSTRAP: NUMBERS.map((number) => `127.0.0.1:710${number}`).join(),
+  MOSAIK_SECRET: "a-secret-for-this-test-only",
   MOSAIK_HTTP_TOKEN: TOKEN,
 };
 const children = new Children();
