@@ -1,9 +1,10 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { test } from "node:test";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
-import { clusterStatusOf } from "./cluster-status.ts";
+import { type ClusterStatus, clusterStatusOf } from "./cluster-status.ts";
 import type { GroupReport, ReportedProblem } from "./node-report-schema.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
+import { SurveyMemory } from "./survey-memory.ts";
 
 const NOW_MS = 1_800_000_000_000;
 const NAMES = ["ada", "bob", "cyd"];
@@ -388,4 +389,41 @@ test("if the leader reports no version, it comes from other members, and the tim
   const newer = report("bob", [orders([], { version: 2, pendingVersion: { version: 3, waitsFor: [], inMs: 5 } })]);
   const [group] = clusterStatusOf(survey([leader, newer])).groups;
   deepEqual([group?.version, group?.pendingVersion], [2, { version: 3, waitsFor: [], inMs: null }]);
+});
+
+test("a group is last known without a quorum, and its rate is the leader's", () => {
+  const catchingUp = report("bob", [orders([], { perSecond: 293 })]);
+  const [well] = clusterStatusOf(survey([report("ada", [orders([], { perSecond: 0 })]), catchingUp])).groups;
+  deepEqual([well?.isLastKnown, well?.perSecond], [undefined, 0]);
+  const alone = orders(["bob", "cyd"], { state: "no-quorum", leader: undefined, perSecond: 19 });
+  const [down] = clusterStatusOf(survey([report("ada", [alone])])).groups;
+  deepEqual([down?.isLastKnown, down?.perSecond], [true, null]);
+});
+
+test("with a memory, events and names outlive the nodes that reported them", () => {
+  const memory = new SurveyMemory();
+  const statusOf = (...reports: ReceivedReport[]) => clusterStatusOf(memory.add(survey(reports)));
+  const eventsOf = ({ events }: ClusterStatus) => events.map(({ group, message }) => `${group}: ${message}`);
+  const elected = { atMs: NOW_MS - 9_000, type: "leader", group: hash("orders"), leader: idOf("ada"), term: 2 };
+  const back = { atMs: NOW_MS - 5_000, type: "over", group: hash("orders"), code: "voter-lost", key: idOf("cyd") };
+  const members = NAMES.map((name) => ({ ...report(name, [orders([])]), events: [elected, back] }));
+  const seen = eventsOf(statusOf(...members));
+  deepEqual(seen, ["orders: ada became leader", "orders: cyd is back"]);
+  deepEqual(eventsOf(statusOf(...members)), seen);
+
+  const message = `group ${UniqueId.short(hash("orders") as UniqueId)} has no reachable member`;
+  const groupLost = { code: "group-lost", key: hash("orders"), message, sinceMs: NOW_MS };
+  const outsider = statusOf({ ...report("dan", [], [groupLost]), peers: [] });
+  deepEqual(eventsOf(outsider), seen);
+  deepEqual(
+    [outsider.groups[0]?.name, outsider.problems[0]?.message],
+    ["orders", "group `orders` has no reachable member"],
+  );
+
+  const nobody = statusOf();
+  deepEqual([nobody.verdict, eventsOf(nobody)], ["unknown", seen]);
+  deepEqual(
+    nobody.nodes.map(({ name, heardMs }) => [name, heardMs]).sort(),
+    [...NAMES, "dan"].map((name) => [name, NOW_MS]),
+  );
 });

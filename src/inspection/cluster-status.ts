@@ -15,7 +15,7 @@ import { type ServiceSummary, summarizeServices } from "./summarize-services.ts"
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
 import { type CallsSummary, type InstabilitySummary, summarizeSymptoms } from "./summarize-symptoms.ts";
 import { summarizeVersion, type VersionSummary } from "./summarize-version.ts";
-import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
+import { aheadMs, type ReceivedReport, type Survey, type Unasked } from "./survey.ts";
 
 /** `down`: a group cannot accept writes. `degraded`: something needs attention. `unknown`: no node could be queried. */
 export type NetworkVerdict = "well" | "degraded" | "down" | "unknown";
@@ -79,6 +79,11 @@ export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "voter
   readonly cannotStore?: true;
   /** Only if all members are dead or frozen. `voters` is then 0, unless an observer answered. */
   readonly isLost?: true;
+  /**
+   * Only if the group accepts no writes, or no member that answered has caught up with it. Its state may then be out of
+   * date: for example, it still has the workers and locks of nodes that have died.
+   */
+  readonly isLastKnown?: true;
   /** The group has no leader, and enough voters for one. It takes about a second. */
   readonly isElecting: boolean;
   /** The leader's name. Null if there is no leader, or if the group is hidden. */
@@ -159,9 +164,8 @@ const LOST = { isLost: true, isElecting: false, votersConnected: 0 } as const;
 /** Nodes notice one event at different times. */
 const SAME_EVENT_MS = 15_000;
 const EVENTS_MAX = 256;
-
-/** Clocks that differ by less are taken as equal, so that a time stays the same in each status. */
-const CLOCK_SLACK_MS = 2_000;
+/** Once no node answers, those are listed that stopped within this time before the last one. */
+const LAST_NODES_MS = 15 * 60_000;
 
 /**
  * Merges the reports of all nodes into one status. Pure.
@@ -169,28 +173,29 @@ const CLOCK_SLACK_MS = 2_000;
  * @param only - restricts the status to this group and its nodes
  */
 export function clusterStatusOf(survey: Survey, only?: { readonly id: string; readonly name: string }): ClusterStatus {
+  const names = new Names(survey);
   if (survey.reports.length === 0) {
-    const nodes = survey.unasked.map((one) => nodeWithoutAnswer(one, undefined));
     return {
       verdict: "unknown",
       summary: "no node could be queried",
       problems: [],
       notes: [],
       groups: [],
-      nodes,
+      nodes: lastKnownNodes(survey, names),
       streams: [],
       services: [],
-      events: [],
+      events: eventsOf(survey, [], names, () => true),
     };
   }
-  const names = new Names(survey);
-  const lostGroups = summarizeLostGroups(mergeOutdatedObservers(reportedBy(survey)), survey.reports, only);
+  const knownName = (id: string): string | undefined =>
+    id === only?.id ? only.name : survey.remembered?.groups.get(id);
+  const lostGroups = summarizeLostGroups(mergeOutdatedObservers(reportedBy(survey)), survey.reports, knownName);
   const views = viewsOf(survey.reports, lostGroups.ids).filter(([id]) => only === undefined || id === only.id);
   const all = preferReplacedVoters(preferRestoringNode(lostGroups.problems)).filter(
     ({ group }) => only === undefined || group === only.id,
   );
   const groups = views
-    .map(([id, members]) => groupOf(id, members, names, only?.name))
+    .map(([id, members]) => groupOf(id, members, names, knownName(id)))
     .map((group): GroupSummary => (lostGroups.ids.includes(group.id) ? { ...group, ...LOST } : group));
   const lost = lostVoters(survey);
   // The bootstrap address of a lost voter would report the same failure again.
@@ -224,7 +229,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? summarizeStreams(survey.reports, names.of) : [],
     services: only === undefined ? summarizeServices(survey.reports, names.of) : [],
-    events: eventsOf(survey.reports, groups, names, isDistinct).filter(
+    events: eventsOf(survey, groups, names, isDistinct).filter(
       ({ group }) => only === undefined || group === only.name,
     ),
   };
@@ -257,11 +262,15 @@ function nameIn(views: readonly View[]): string | undefined {
   return views.find(({ view }) => view.name !== undefined)?.view.name;
 }
 
-/** Prefers the leader's view, then that of the member connected to the most voters, then one that is not hidden. */
+/**
+ * Prefers the leader's view, then that of the member connected to the most voters, then one that is not hidden, then the
+ * most recent one.
+ */
 function mostCredible(views: readonly View[]): View | undefined {
   const rank = ({ view }: View): number =>
     (view.state === "online" ? 1_000 : 0) + view.votersConnected + (view.name === undefined ? 0 : 0.5);
-  return leaderAmong(onlineAmong(views)) ?? [...views].sort((a, b) => rank(b) - rank(a))[0];
+  const order = (a: View, b: View): number => rank(b) - rank(a) || (b.view.position ?? 0) - (a.view.position ?? 0);
+  return leaderAmong(onlineAmong(views)) ?? views.toSorted(order)[0];
 }
 
 function groupOf(id: string, views: readonly View[], names: Names, knownName: string | undefined): GroupSummary {
@@ -286,6 +295,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     name: nameIn(views) ?? knownName ?? UniqueId.short(id as UniqueId),
     takesWrites,
     ...(isLed && !takesWrites && { cannotStore: true }),
+    ...((!takesWrites || online.length === 0) && { isLastKnown: true }),
     isElecting: !isLed && hasMajority,
     leader: !isLed || leader === undefined ? null : names.of(leader),
     voters,
@@ -293,7 +303,8 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
     missing: (best?.view.missingIds ?? []).map((voter) => names.of(voter)).sort(),
     lag: leading?.view.lag ?? null,
     position: largest(views.map(({ view }) => view.position)),
-    perSecond: largest(views.map(({ view }) => view.perSecond)),
+    // A follower that catches up applies old commands.
+    perSecond: leading?.view.perSecond ?? largest(online.map(({ view }) => view.perSecond)),
     ...summarizeSymptoms(
       views.map(({ by, view }) => ({ node: names.of(by.id), view })),
       names.of,
@@ -476,14 +487,15 @@ function summaryOf(verdict: NetworkVerdict, groups: readonly GroupSummary[]): st
 
 /** Deduplicates events that several nodes report. */
 function eventsOf(
-  reports: readonly ReceivedReport[],
+  { reports, remembered }: Survey,
   groups: readonly GroupSummary[],
   names: Names,
   isShown: (event: ReportedEvent) => boolean,
 ): readonly EventSummary[] {
-  const all = reports.flatMap((by) =>
-    by.events.filter(isShown).map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })),
-  );
+  const reported =
+    remembered?.events ??
+    reports.flatMap((by) => by.events.map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by: by.id })));
+  const all = reported.filter(isShown);
   const voters = new Map(viewsOf(reports).map(([id, views]) => [id, mostCredible(views)?.view.voterIds ?? []]));
   /** `voter-lost` also ends when a dead voter loses its vote. */
   const isRemoval = ({ type, code, key = "", group = "", atMs }: ReportedEvent): boolean =>
@@ -491,6 +503,7 @@ function eventsOf(
     code === "voter-lost" &&
     !voters.get(group)?.includes(key) &&
     !reports.some(({ id }) => id === key) &&
+    (remembered?.nodes.get(key)?.answeredMs ?? 0) < atMs &&
     !all.some(
       (one) => one.type === "began" && one.code === code && one.key === key && one.group === group && one.atMs > atMs,
     );
@@ -498,9 +511,10 @@ function eventsOf(
   const events: EventSummary[] = [];
   for (const event of all.sort((a, b) => a.atMs - b.atMs)) {
     const { atMs, type, code, key, term } = event;
-    const group = groups.find(({ id }) => id === event.group)?.name ?? null;
+    const group =
+      groups.find(({ id }) => id === event.group)?.name ?? remembered?.groups.get(event.group ?? "") ?? null;
     const isOwn = code !== undefined && problemKind(code).shared !== "always";
-    const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by.id : ""]);
+    const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by : ""]);
     const last = latest.get(fact);
     // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its
     // state.
@@ -508,7 +522,7 @@ function eventsOf(
     latest.set(fact, { type, atMs });
     if (!isNew) continue;
     const text = isRemoval(event) ? `${names.of(key ?? "")} was replaced or removed` : eventText(event, names);
-    const message = `${isOwn ? `${names.of(event.by.id)}: ` : ""}${text}`;
+    const message = `${isOwn ? `${names.of(event.by)}: ` : ""}${text}`;
     events.push({ atMs, type, code: code ?? null, message, group });
   }
   return events.slice(-EVENTS_MAX);
@@ -546,7 +560,28 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Nod
     .sort((a, b) => compare(a.name, b.name));
 }
 
-function nodeWithoutAnswer({ id, name, address, message }: Unasked, heardMs: number | undefined): NodeSummary {
+/** The nodes that were the last to answer, and the other addresses that were tried. */
+function lastKnownNodes({ unasked, remembered }: Survey, names: Names): readonly NodeSummary[] {
+  const known = [...(remembered?.nodes.values() ?? [])];
+  const lastMs = Math.max(...known.map(({ answeredMs = 0 }) => answeredMs));
+  const last = known.filter(({ answeredMs = 0 }) => answeredMs > lastMs - LAST_NODES_MS);
+  const nodes = last.map(({ id, address = "", answeredMs }) => {
+    const tried = unasked.find((one) => one.id === id || one.address === address);
+    // A node that rejects this command is not unreachable.
+    const heardMs = tried === undefined || tried.failure === "silent" ? answeredMs : undefined;
+    return nodeWithoutAnswer(
+      { id, name: names.of(id), address, message: tried?.message ?? "does not answer" },
+      heardMs,
+    );
+  });
+  const others = unasked.filter((one) => !last.some(({ id, address }) => one.id === id || one.address === address));
+  return [...nodes, ...others.map((one) => nodeWithoutAnswer(one, undefined))];
+}
+
+function nodeWithoutAnswer(
+  { id, name, address, message }: Omit<Unasked, "failure">,
+  heardMs: number | undefined,
+): NodeSummary {
   const unknown = { upMs: null, memoryBytes: null, diskFreeBytes: null, software: null, groups: [] };
   const common = { hasAnswered: false, reason: message, heardMs: heardMs ?? null, ...unknown };
   return { id: id ?? null, name: name || address, address: address || null, ...common };
@@ -599,12 +634,6 @@ class Names {
   heardMs(id: string): number | undefined {
     return this.#heardMs.get(id);
   }
-}
-
-/** How far this host's clock is ahead of a node's. */
-export function aheadMs({ atMs, receivedMs }: ReceivedReport): number {
-  const ms = receivedMs - atMs;
-  return Math.abs(ms) < CLOCK_SLACK_MS ? 0 : ms;
 }
 
 function largest(values: readonly (number | undefined)[]): number | null {

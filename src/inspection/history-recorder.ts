@@ -38,14 +38,16 @@ export class HistoryRecorder {
     for (const { id, member } of members) {
       const known = this.#groups.get(id);
       const last = known?.incarnation === member.incarnation ? known?.last(1)[0] : undefined;
-      // A member that reads its store or fetches a snapshot jumps to the group's position, which is no rate of commands.
+      const isCurrent = hasCaughtUp(member);
+      // A member that replays its log or fetches a snapshot jumps to the group's position, which is no rate of commands.
       // So the points of an incarnation start once the member has caught up, and skip the time when it starts over.
-      if (last === undefined ? member.state !== "online" : member.position < last.position) continue;
+      if (last === undefined ? !isCurrent : member.position < last.position) continue;
       const points = (last && known) ?? new Points(member.incarnation);
       this.#groups.set(id, points);
       const { sumSeconds, buckets } = member.stats.calls;
       const calls = buckets.at(-1)?.[1] ?? 0;
       points.add({ atMs, position: member.position, calls, callsMs: Math.round(sumSeconds * 1_000) });
+      if (!isCurrent) points.restartRate();
     }
   }
 
@@ -55,7 +57,8 @@ export class HistoryRecorder {
   }
 
   /**
-   * Commands applied in a second, from half a minute ago until now.
+   * Commands applied in a second, from half a minute ago until now. The time before the member last caught up does not
+   * count.
    *
    * @param member - its present position and incarnation
    * @returns undefined while the remembered time is too short
@@ -65,11 +68,19 @@ export class HistoryRecorder {
     { position, incarnation }: { position: number; incarnation?: string | undefined },
   ): number | undefined {
     const points = this.#groups.get(group);
-    const first = points?.last(RATE_POINTS)[0];
+    const first = points?.rateStart;
     if (first === undefined || points?.incarnation !== incarnation) return undefined;
     const ms = this.#clock.wallMs() - first.atMs;
     return ms < RATE_MS_MIN ? undefined : Math.max(0, ((position - first.position) * 1_000) / ms);
   }
+}
+
+/**
+ * After all members have restarted, a follower can be online while it replays its log, because the new leader does not
+ * know the commit index yet. The replay is over once the follower has applied an entry of that leader.
+ */
+function hasCaughtUp({ state, raftNode, term }: JoinedMember["member"]): boolean {
+  return state === "online" && (raftNode?.driver.raft.termAt(raftNode.replica.index) ?? 0) >= term;
 }
 
 /**
@@ -81,9 +92,21 @@ class Points {
   /** The fields of each point, in their order. Once it is full, the newest point replaces the oldest. */
   readonly #numbers = new Float64Array(LIMITS.historyPointsMax * POINT_NUMBERS);
   #added = 0;
+  /** The number of points from before the member last caught up. */
+  #outdated = 0;
 
   constructor(incarnation: string | undefined) {
     this.incarnation = incarnation;
+  }
+
+  /** The point from which the rate is computed. */
+  get rateStart(): HistoryPoint | undefined {
+    return this.last(Math.min(RATE_POINTS, this.#added - this.#outdated))[0];
+  }
+
+  /** Excludes the points so far from the rate. */
+  restartRate(): void {
+    this.#outdated = this.#added;
   }
 
   add({ atMs, position, calls, callsMs }: HistoryPoint): void {

@@ -4,7 +4,7 @@ import type { NodeReport, ReportedProblem } from "./node-report-schema.ts";
 import type { Survey } from "./survey.ts";
 
 /** Returns a function that gives each node of the survey a display name that no other node has. */
-export function nodeNames({ reports, unasked }: Survey): (id: string) => string {
+export function nodeNames({ reports, unasked, remembered }: Survey): (id: string) => string {
   const nodes = new Map<string, NamedPeer>();
   const rejected = reports.flatMap(({ admission }) => admission?.notAdmitted ?? []);
   for (const { id, name } of rejected) if (name !== "") nodes.set(id, { id, name, address: undefined });
@@ -15,7 +15,7 @@ export function nodeNames({ reports, unasked }: Survey): (id: string) => string 
   // A node that restarted with a new id keeps its plain name, and only its predecessor needs a suffix.
   const replaced = new Set(unasked.filter(({ failure }) => failure === "replaced").map(({ id }) => id));
   const current = labelPeers([...nodes.values()].filter(({ id }) => !replaced.has(id)));
-  const all = labelPeers(nodes.values());
+  const all = labelPeers(new Map([...(remembered?.nodes ?? []), ...nodes]).values());
   return (id) => current.get(id) ?? all.get(id) ?? UniqueId.short(id as UniqueId);
 }
 

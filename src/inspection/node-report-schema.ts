@@ -158,7 +158,7 @@ const groupReport = object({
   isInMemory: optional(boolean),
   /** Commands that this member applied. */
   position: optional(number),
-  /** Commands applied in a second, over the last half minute. */
+  /** Commands applied in a second, over the last half minute. Undefined while the member catches up. */
   perSecond: optional(number),
   /** Each is undefined if there is nothing to report. */
   calls: optional(callsReport),
@@ -309,6 +309,8 @@ export const readReport = object({
   upMs: number,
   /** The memory of the whole process. Undefined in a simulation. */
   memoryBytes: optional(number),
+  /** The absolute path of the data directory, if the node has one. Since 0.13.0. */
+  dataDir: optional(text),
   /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),
   problems: list(reportedProblem),

@@ -14,12 +14,12 @@ export interface LostGroupsSummary<Problem> {
  * Merges the reports of `group-lost`. A node cannot distinguish a dead member from a partition, so a member that
  * answered overrules it.
  *
- * @param only - a group whose name the user has given
+ * @param knownName - returns the name of a group, if the user has given it or an earlier survey has found it
  */
 export function summarizeLostGroups<Problem extends ReportedProblem & { readonly by: NodeReport }>(
   all: readonly Problem[],
   reports: readonly NodeReport[],
-  only: { readonly id: string; readonly name: string } | undefined,
+  knownName: (id: string) => string | undefined,
 ): LostGroupsSummary<Problem> {
   const problems = all.filter(({ code }) => code !== "group-lost");
   const losses = all.filter(({ code }) => code === "group-lost").sort((a, b) => a.sinceMs - b.sinceMs);
@@ -34,7 +34,7 @@ export function summarizeLostGroups<Problem extends ReportedProblem & { readonly
       continue;
     }
     const first = reported[0] as Problem;
-    const name = id === only?.id ? only.name : known[0]?.name;
+    const name = knownName(id) ?? known[0]?.name;
     const label = (shortId: string): string => (name === undefined ? shortId : `\`${name}\``);
     ids.push(id);
     problems.push({ ...first, group: id, message: first.message.replace(UniqueId.short(id as UniqueId), label) });

@@ -14,6 +14,7 @@ import {
 import { type NodeReport, readReport } from "./node-report-schema.ts";
 import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
 import { repeatWhileBusy } from "./repeat-while-busy.ts";
+import type { Remembered } from "./survey-memory.ts";
 
 /** A node that has not answered at its addresses within this time is also tried through a relay. */
 const DIRECT_HEAD_START_MS = 500;
@@ -22,6 +23,8 @@ const RELAYED_GRACE_MS = 2_000;
 /** Versions 0.1 to 0.11 answer some requests wrongly or not at all. */
 const UNSUPPORTED_SOFTWARE = /^0\.(\d|1[01])\./;
 const LOOPBACK = /^(127\.|\[::1\])/;
+/** Clocks that differ by less are taken as equal, so that a time stays the same in each status. */
+const CLOCK_SLACK_MS = 2_000;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
 export interface Survey {
@@ -32,6 +35,8 @@ export interface Survey {
   readonly unasked: readonly Unasked[];
   /** Nodes that were not queried, because there are more than `LIMITS.surveyNodesMax`. */
   readonly leftOut: number;
+  /** Only from a `SurveyMemory`. */
+  readonly remembered?: Remembered;
 }
 
 export interface ReceivedReport extends NodeReport {
@@ -39,12 +44,20 @@ export interface ReceivedReport extends NodeReport {
   readonly receivedMs: number;
   /** See `InspectionClient.acceptsFirstSecret`. */
   readonly acceptsFirstSecret?: boolean | undefined;
+  /** The address at which the node answered. Undefined if it did so through a relay. */
+  readonly answeredAt?: string | undefined;
   /** The relay through which the report came. */
   readonly relay?: string | undefined;
   /** Empty unless events were asked for. */
   readonly events: readonly ReportedEvent[];
   /** Empty unless the history was asked for. */
   readonly history?: readonly GroupHistory[];
+}
+
+/** How far this host's clock is ahead of a node's. */
+export function aheadMs({ atMs, receivedMs }: ReceivedReport): number {
+  const ms = receivedMs - atMs;
+  return Math.abs(ms) < CLOCK_SLACK_MS ? 0 : ms;
 }
 
 /** What a survey requests in addition to the reports. */
@@ -423,7 +436,8 @@ class Round {
       const events = hasEvents ? readEvents(await ask(TOPIC.events)) : [];
       const since = historySince?.(visit.id);
       const history = since === undefined ? [] : readHistory(await ask(TOPIC.history, since));
-      this.reports.set(visit.id, { ...report, id: visit.id, relay: visit.relay, receivedMs, events, history });
+      const path = { relay: visit.relay, answeredAt: visit.relay === undefined ? visit.address : undefined };
+      this.reports.set(visit.id, { ...report, id: visit.id, ...path, receivedMs, events, history });
       for (const { id, name, addresses, hasRelayLink } of report.peers) {
         this.#enqueueNode({ id, name, addresses });
         // A circuit starts at the relay's address, so the relay must be reached directly.

@@ -46,6 +46,11 @@ const MARK: Readonly<Record<ClusterStatus["problems"][number]["level"], string>>
   advisory: "▲",
 };
 
+/** A node that stops takes its counts with it. */
+export const SERVICE_TOTALS = "Totals cover only the servers and callers that are running.";
+
+/** `isLastKnown` is that of its group. */
+type ListedQueue = QueueReport & Pick<GroupSummary, "isLastKnown">;
 type ListedLock = Omit<LockSummary, "collection"> & { readonly group: GroupSummary; readonly collection?: string };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
@@ -79,7 +84,7 @@ export function statusText(network: string, clusterStatus: ClusterStatus, atMs: 
   if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
   if (queues.some(({ stall }) => stall !== undefined)) parts.push(stallTable(queues));
   if (groups.some((group) => lockWaitsOf(group) > 0)) parts.push(lockTable(groups, atMs));
-  if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
+  if (services.length > 0) parts.push(`${table([SERVICE_COLUMNS, ...services.map(serviceRow)])}\n${SERVICE_TOTALS}`);
   if (streams.length > 0) parts.push(streamTable(streams));
   if (nodes.length > 0) parts.push(nodeTable(clusterStatus, atMs));
   if (relayedLinks.length > 0) parts.push(linksText(["RELAYED LINK", "RELAY"], relayedLinks));
@@ -149,6 +154,11 @@ export function databasesOf(groups: readonly GroupSummary[]): (DatabaseSummary &
   return groups.flatMap(({ name, database }) => (database === undefined ? [] : [{ name, ...database }]));
 }
 
+/** The name of a row whose figures come from a group's state. */
+function rowName(name: string, isLastKnown: boolean | undefined): string {
+  return isLastKnown ? `${name} (last known)` : name;
+}
+
 function databaseTable(groups: readonly GroupSummary[]): string {
   const databases = databasesOf(groups);
   const titles = ["DATABASE", "SIZE", "LEAST DISK FREE", "COPYING TO"];
@@ -197,22 +207,29 @@ export function copyText({ node, bytes, totalBytes }: DatabaseSummary["copies"][
   return `${node} (${Math.floor((100 * bytes) / Math.max(1, totalBytes))}% of ${sizeOf(totalBytes)})`;
 }
 
-/** The queues of all groups, named GROUP/QUEUE, and how many more the nodes have left out. */
+/**
+ * The queues of all groups, named GROUP/QUEUE, and how many more the nodes have left out. A last known queue has no
+ * durations, because they would keep growing.
+ */
 export function queuesOf(groups: readonly GroupSummary[]): {
-  readonly queues: readonly QueueReport[];
+  readonly queues: readonly ListedQueue[];
   readonly unlisted: number;
 } {
-  const queues = groups.flatMap(({ name, collections }) =>
-    (collections?.queues ?? []).map((queue) => ({ ...queue, name: `${name}/${queue.name}` })),
+  const queues = groups.flatMap(({ name, collections, isLastKnown }) =>
+    (collections?.queues ?? []).map((queue) => ({
+      ...queue,
+      name: `${name}/${queue.name}`,
+      ...(isLastKnown && { isLastKnown, oldestWaitingMs: undefined, stall: undefined }),
+    })),
   );
   const count = groups.reduce((sum, { collections }) => sum + (collections?.queueCount ?? 0), 0);
   return { queues, unlisted: count - queues.length };
 }
 
-export function queueTable(queues: readonly QueueReport[]): string {
+export function queueTable(queues: readonly ListedQueue[]): string {
   const hasLag = queues.some(({ lag }) => lag !== undefined);
-  const rows = queues.map(({ name, counts, workers, isPaused, oldestWaitingMs, lag }) => [
-    name,
+  const rows = queues.map(({ name, counts, workers, isPaused, oldestWaitingMs, lag, isLastKnown }) => [
+    rowName(name, isLastKnown),
     `${workers === 0 ? "none" : workers}${isPaused ? ", paused" : ""}`,
     oldestWaitingMs === undefined ? "" : lengthOf(oldestWaitingMs),
     ...JOB_COLUMNS.map((state) => String(counts[state])),
@@ -237,10 +254,10 @@ function lockTable(groups: readonly GroupSummary[], atMs: number): string {
     .filter(({ waiting }) => waiting > 0)
     .slice(0, LOCKS_MAX);
   const rows = locks.map(({ group, collection, key, holder, holders, sinceMs, waiting }) => [
-    collection === undefined ? group.name : `${group.name}/${collection}`,
+    rowName(collection === undefined ? group.name : `${group.name}/${collection}`, group.isLastKnown),
     key ?? "",
     holders > 1 ? `${holder} and ${holders - 1} more` : holder,
-    lengthOf(atMs - sinceMs),
+    group.isLastKnown ? "" : lengthOf(atMs - sinceMs),
     `${waiting}`,
   ]);
   const total = groups.reduce((sum, group) => sum + lockWaitsOf(group), 0);

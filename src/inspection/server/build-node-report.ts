@@ -57,7 +57,8 @@ export interface ReportedNode {
   readonly knownVoters: KnownVoters;
   /** Undefined in a simulation. */
   readonly memoryBytes: (() => number) | undefined;
-  /** Undefined without a data directory. */
+  /** Both are undefined without a data directory. */
+  readonly dataDir: string | undefined;
   readonly disk: { readonly freeBytes: number | undefined } | undefined;
   readonly isReady: () => boolean;
   readonly history: HistoryRecorder;
@@ -95,6 +96,7 @@ export function reportOf(node: ReportedNode, inspector: PeerId, access: GroupAcc
     isReady: node.isReady(),
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
     memoryBytes: node.memoryBytes?.(),
+    dataDir: node.dataDir,
     diskFreeBytes: node.disk?.freeBytes,
     problems: reported.filter((problem) => !advisories.includes(problem)),
     advisories: advisories.length === 0 ? undefined : advisories,

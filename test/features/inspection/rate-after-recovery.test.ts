@@ -15,8 +15,10 @@ scenario(
     let perSecond: number | null | undefined;
     for (const endMs = nodes.nowMs() + 90_000; nodes.nowMs() < endMs; await nodes.sleep(2_000)) {
       doesNotMatch(nodes.network("branch").metrics(), /^mosaik_\S*commands_applied\S* -/m);
-      perSecond = (await status()).json.groups[0]?.perSecond;
-      ok((perSecond ?? 0) < 10, `${perSecond} writes per second`);
+      const { json, survey } = await status();
+      perSecond = json.groups[0]?.perSecond;
+      const rates = survey.reports.map(({ groups }) => groups[0]?.perSecond ?? 0);
+      ok(Math.max(...rates) < 10, `${rates} writes per second`);
     }
     equal(branch.position, head.position);
     equal(perSecond, 0);
