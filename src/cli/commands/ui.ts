@@ -24,8 +24,7 @@ the URL can view it until you stop this command.`,
     port: { type: "string", value: "PORT", help: "port on 127.0.0.1 (default: a free port)" },
   },
   async run({ settings, values, output, signals }) {
-    const network = settings.requireNetwork();
-    const statusOptions = settings.networkOptions;
+    const target = { network: settings.requireNetwork(), at: settings.requireBootstrap() };
     const port = values.port === undefined ? 0 : countOf("port", values.port, PORT_MAX);
     const [{ PageServer }, { readPage }, { NetworkPoller }] = await Promise.all([
       import("../ui/page-server.ts"),
@@ -34,7 +33,7 @@ the URL can view it until you stop this command.`,
     ]);
     const groupSecrets = await readGroupSecrets({ settings, output });
     const survey = await inspectNetwork({ settings, output }, GRACE_MS);
-    const watched = new NetworkPoller({ network, statusOptions }, { ...survey, groupSecrets }, signals.asked);
+    const watched = new NetworkPoller(target, { ...survey, groupSecrets }, signals.asked);
     let server: Awaited<ReturnType<typeof PageServer.listen>> | undefined;
     try {
       server = await PageServer.listen(readPage(), port);

@@ -12,7 +12,7 @@ import { openSurvey } from "../../../src/inspection/index.ts";
 import { buildPage, startMosaik } from "./mosaik.ts";
 
 const PAGE = "<style>b { }</style><script>alert(1)</script>";
-const WELL = { network: "shop", statusOptions: "", atMs: 0, verdict: "well", summary: "healthy" } as const;
+const WELL = { network: "shop", networkOptions: "", atMs: 0, verdict: "well", summary: "healthy" } as const;
 const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], services: [], events: [] } as const;
 
 type Headers = Readonly<Record<string, string>>;
@@ -167,10 +167,10 @@ describe("mosaik ui", () => {
       const { version, url } = JSON.parse(line);
       equal(version, 1);
       match(await textOf(await ask(url, "/")), /^<!doctype html>/);
-      for await (const { verdict, nodes, groups, statusOptions } of statusesOf(url)) {
+      for await (const { verdict, nodes, groups, networkOptions } of statusesOf(url)) {
         deepEqual([verdict, nodes.map(({ name }) => name)], ["well", ["ada"]]);
         deepEqual([groups[0]?.name, groups[0]?.leader], ["billing", "ada"]);
-        equal(statusOptions, ` --at ${at}`);
+        equal(networkOptions, ` --network shop --at ${at}`);
         break;
       }
       equal(network.discovery.peers().length, 0);

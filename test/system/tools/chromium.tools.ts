@@ -1,13 +1,12 @@
 // The page of `mosaik ui` in a browser, on a group of real processes that loses one after the other.
-import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { deepEqual, equal, match } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import axe from "axe-core";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import type { DashboardData } from "../../../src/cli/ui/dashboard-data.ts";
 import { PageServer } from "../../../src/cli/ui/page-server.ts";
@@ -17,13 +16,11 @@ import type { GroupSummary, RoleSummary } from "../../../src/inspection/index.ts
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
 import { buildPage, startMosaik } from "../../features/cli/mosaik.ts";
 import { forkProgram, kill, nextMessage } from "../../support/children.ts";
+import { examine, LOOKS, open } from "./browser.ts";
 import { tool } from "./programs.ts";
 
 const SECRET = "a secret for the tests of the page";
 const HOSTILE = "<img src=x onerror=alert(1)>";
-const DEADLINE_MS = 90_000;
-/** A folder for a picture of each scene. Without it none are taken. */
-const PICTURES = process.env["MOSAIK_SCREENSHOTS"];
 
 interface Node {
   readonly process: ChildProcess;
@@ -36,52 +33,6 @@ before(async () => {
   browser = await chromium.launch({ executablePath: tool("chromium").path });
 });
 after(() => browser.close());
-
-async function open(url: string): Promise<{ readonly page: Page; readonly complaints: readonly string[] }> {
-  const page = await browser.newPage();
-  page.setDefaultTimeout(DEADLINE_MS);
-  const complaints: string[] = [];
-  page.on("pageerror", ({ message }) => complaints.push(message));
-  page.on("dialog", (dialog) => {
-    complaints.push(`a dialog: ${dialog.message()}`);
-    void dialog.dismiss();
-  });
-  page.on("console", (message) => {
-    if (message.type() === "error") complaints.push(message.text());
-  });
-  await page.goto(url);
-  await page.evaluate(`${axe.source}; undefined`);
-  return { page, complaints };
-}
-
-const LOOKS = [
-  [1280, "light"],
-  [390, "dark"],
-  [1280, "dark"],
-  [390, "light"],
-] as const;
-
-/** Looks at a scene in a large and a small window, in light and dark. */
-async function examine(page: Page, scene: string, looks: readonly (typeof LOOKS)[number][] = LOOKS): Promise<void> {
-  for (const [width, colorScheme] of looks) {
-    const where = `${scene}-${width}-${colorScheme}`;
-    await page.setViewportSize({ width, height: 900 });
-    await page.emulateMedia({ colorScheme });
-    if (PICTURES !== undefined) {
-      mkdirSync(PICTURES, { recursive: true });
-      await page.screenshot({ path: join(PICTURES, `${where}.png`), fullPage: true });
-    }
-    // All rules still run, but axe does not describe each element that passes.
-    const { violations } = (await page.evaluate('axe.run({ resultTypes: ["violations"] })')) as axe.AxeResults;
-    deepEqual(
-      violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
-      [],
-      where,
-    );
-    const widest = await page.evaluate("document.documentElement.scrollWidth");
-    ok((widest as number) <= width, `${where} is ${widest} px wide`);
-  }
-}
 
 const nodes: Node[] = [];
 let ui: ChildProcess;
@@ -120,7 +71,7 @@ before(async () => {
   const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_BOOTSTRAP: nodes[0]?.address ?? "" };
   ui = startMosaik(["ui", "--timeout", "10s"], { env });
   const [url] = await once(ui.stdout?.setEncoding("utf8") ?? ui, "data");
-  ({ page, complaints } = await open(url.trim()));
+  ({ page, complaints } = await open(browser, url.trim()));
 });
 after(() => {
   for (const { process: started } of [...nodes, { process: ui }]) started.kill("SIGKILL");
@@ -201,8 +152,8 @@ describe("the page of a group that loses its nodes", () => {
     await headline("Healthy");
     equal(await rowsOf(HOSTILE).count(), 1);
     match((await rowsOf(HOSTILE).textContent()) ?? "", /voter/);
-    // The predecessor gets a suffix, and is shown by its id once no group lists it any more.
-    await eventsWith(/(>#[0-9a-f]+|[0-9a-f]{10}) became unreachable/).waitFor();
+    // The predecessor gets a suffix.
+    await eventsWith(/>#[0-9a-f]+ became unreachable/).waitFor();
   });
 
   it("works without a majority", async () => {
@@ -246,7 +197,7 @@ describe("the page of a network with tickets", () => {
     const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_ISSUER_KEY_FILE: join(folder, "key") };
     const own = startMosaik(["ui", "--at", ada.status().addresses.join()], { env });
     try {
-      const seen = await open(String(await once(own.stdout ?? own, "data")).trim());
+      const seen = await open(browser, String(await once(own.stdout ?? own, "data")).trim());
       const rows = seen.page.locator("section[aria-labelledby=admissions] tbody tr");
       await rows.filter({ hasText: /^cyda token for reportsin \d+ min$/ }).waitFor();
       await rows.filter({ hasText: `a token for ${HOSTILE}` }).waitFor();
@@ -265,6 +216,25 @@ describe("the page of a network with tickets", () => {
   });
 });
 
+/** Opens a page that is served this data. */
+async function showing(
+  data: DashboardData,
+  check: (seen: Awaited<ReturnType<typeof open>>) => Promise<void>,
+): Promise<void> {
+  const server = await PageServer.listen(readPage(), 0);
+  const ended = new AbortController();
+  const following = server.follow(async () => data, 1_000, ended.signal);
+  try {
+    const seen = await open(browser, server.url);
+    await check(seen);
+    await seen.page.close();
+  } finally {
+    ended.abort();
+    await following;
+    await server.close();
+  }
+}
+
 describe("the page of a large network", () => {
   for (const [groupCount, nameLength] of [
     [3, 1],
@@ -272,20 +242,11 @@ describe("the page of a large network", () => {
     [4, 12],
   ] as const) {
     it(`fits 40 nodes and ${groupCount} groups, with ${nameLength === 1 ? "short" : "long"} names`, async () => {
-      const server = await PageServer.listen(readPage(), 0);
-      const ended = new AbortController();
-      const following = server.follow(async () => largeClusterStatus(groupCount, nameLength), 1_000, ended.signal);
-      try {
-        const large = await open(server.url);
+      await showing(largeClusterStatus(groupCount, nameLength), async (large) => {
         await large.page.locator("tbody tr", { hasText: "node-39" }).waitFor();
         await examine(large.page, `large-${groupCount}-${nameLength}`, LOOKS.slice(0, 2));
         deepEqual(large.complaints, []);
-        await large.page.close();
-      } finally {
-        ended.abort();
-        await following;
-        await server.close();
-      }
+      });
     });
   }
 });
@@ -313,11 +274,7 @@ it("shows each symptom, a database's writer lock and its free space", async () =
     { ...jobs, collections: jobs.collections && { ...jobs.collections, queueCount: 1, queues: [queue] } },
     { ...sales, collections: null, database, calls, instability },
   ];
-  const server = await PageServer.listen(readPage(), 0);
-  const ended = new AbortController();
-  const following = server.follow(async () => ({ ...status, groups }), 1_000, ended.signal);
-  try {
-    const seen = await open(server.url);
+  await showing({ ...status, groups }, async (seen) => {
     const firstRowOf = (section: string) =>
       seen.page.locator(`section[aria-labelledby=${section}] tbody tr`).first().textContent();
     equal(await firstRowOf("stalled-queues"), `group-0/tickets4 min${HOSTILE}bob5 min`);
@@ -330,12 +287,41 @@ it("shows each symptom, a database's writer lock and its free space", async () =
     equal(await firstRowOf("databases"), "group-11 MiB0 MiB on cyd–");
     await examine(seen.page, "blocked", LOOKS.slice(0, 2));
     deepEqual(seen.complaints, []);
-    await seen.page.close();
-  } finally {
-    ended.abort();
-    await following;
-    await server.close();
-  }
+  });
+});
+
+it("keeps numbers whole and text apart, with the names of Kubernetes pods", async () => {
+  const pod = (text: string): string => text.replace(/node-(\d+)/g, "checkout-api-7d9f8b6c5d-x2k9$1");
+  const large = JSON.stringify(largeClusterStatus(4, 1)).replace(/group-(\d)/g, "checkout-reservations-$1");
+  const status: DashboardData = JSON.parse(pod(large));
+  const [first, second] = [pod("node-0"), pod("node-1")];
+  const failures = [first, second].map((node) => ({ code: "group-offline", node, count: 12_345 }));
+  const calls = { count: 12_345, failed: 12_345, failures, slowest: { ms: 10_000, node: first } };
+  const counts = { waiting: 12_345, delayed: 999, blocked: 999, running: 999, done: 1e7, failed: 999, cancelled: 999 };
+  const queues = [{ name: "confirmation-mails", workers: 3, isPaused: false, oldestWaitingMs: 9e5, lag: 999, counts }];
+  const gateway = { requests: 12_345, rejected: 999, calls: 1, repeats: 999, openRequests: 1, watches: 999 };
+  const gateways = [first, second].map((node) => ({ node, ...gateway }));
+  const sessions = { count: 12_345, bytes: 2 ** 24, isFull: true };
+  const copies = [{ node: second, bytes: 2 ** 30, totalBytes: 2 ** 32 }];
+  const database = { bytes: 2 ** 32, copies, fullestVolume: { node: first, freeBytes: 2 ** 36 } };
+  const groups = status.groups.map((group) => ({
+    ...{ ...group, calls, database, votersConnected: 2, missing: [first] },
+    collections: group.collections && { ...group.collections, queueCount: 1, queues, gateways, sessions },
+  }));
+  const silent = groups.map(({ id }) => ({ id, role: "silent" as const }));
+  const nodes = status.nodes
+    .slice(0, 3)
+    .map((node, at) => (at === 0 ? { ...node, hasAnswered: false, groups: silent } : node));
+  const message = "jobs keep failing: see `mosaik jobs list 'shop/a b' --state failed`";
+  const problems = [{ code: "jobs", level: "advisory" as const, message, sinceMs: status.atMs, groups: [] }];
+  const data = { ...status, groups, nodes, problems, networkOptions: " --network shop --at 10.0.0.1:7000" };
+  await showing(data, async (seen) => {
+    await seen.page.getByText("mosaik jobs list 'shop/a b' --state failed --network shop --at 10.0.0.1:7000").waitFor();
+    await examine(seen.page, "pods", LOOKS.slice(0, 2));
+    const waiting = seen.page.locator("section[aria-labelledby=queues] td[data-label=Waiting]").first();
+    equal(await waiting.getByTitle("12,345").textContent(), "12K");
+    await seen.page.getByText("Totals cover only the servers and callers that are running.").waitFor();
+  });
 });
 
 /** The status of 40 nodes. Each group has three voters, and all others follow. All nodes read three streams, and each tenth one is slow. */
@@ -401,5 +387,5 @@ function largeClusterStatus(groupCount: number, nameLength: number): DashboardDa
     notes: [],
     events: [],
   } as const;
-  return { network: "shop", statusOptions: "", atMs, ...verdict, groups, nodes, streams, services, history };
+  return { network: "shop", networkOptions: "", atMs, ...verdict, groups, nodes, streams, services, history };
 }

@@ -30,6 +30,7 @@ export const TOOLS: readonly Tool[] = [
     find: () => debianProgram("prometheus", ["bin", "prometheus"], /version (\S+)/),
   },
   { name: "chromium", tests: "test/system/tools/chromium.tools.ts", find: findBrowser },
+  { name: "chromium", tests: "test/system/tools/dashboard-outage.tools.ts", find: findBrowser },
   { name: "chromium", tests: "test/system/tools/bull-board.tools.ts", find: findBrowser },
   { name: "strace", tests: "test/system/tools/own-store.tools.ts", find: findTracer },
   { name: "strace", tests: "test/system/tools/disk-faults.tools.ts", find: findTracer },

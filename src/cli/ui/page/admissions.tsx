@@ -1,7 +1,7 @@
 import { admittedText, objectionTexts } from "../../commands/admission-text.ts";
 import { endText } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { byName, Sign, useFirst } from "./parts.tsx";
+import { byName, Section, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
@@ -14,8 +14,7 @@ export function Admissions({ admissions = [], atMs }: DashboardData) {
   );
   if (rows.length === 0) return null;
   return (
-    <section aria-labelledby="admissions" class="admissions">
-      <h2 id="admissions">Admissions</h2>
+    <Section id="admissions" title="Admissions">
       <table>
         <thead>
           <tr>
@@ -46,6 +45,6 @@ export function Admissions({ admissions = [], atMs }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }

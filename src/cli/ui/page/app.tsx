@@ -13,6 +13,7 @@ import { Groups } from "./groups.tsx";
 import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";
 import { Nodes } from "./nodes.tsx";
+import { StaleSince } from "./parts.tsx";
 import { Problems } from "./problems.tsx";
 import { Queues } from "./queues.tsx";
 import { RelayedLinks } from "./relayed-links.tsx";
@@ -25,7 +26,12 @@ import { Verdict } from "./verdict.tsx";
 function App() {
   const [news, setNews] = useState<PageState>({});
   const [isPaused, setPaused] = useState(false);
-  useEffect(() => (isPaused ? undefined : follow(setNews)), [isPaused]);
+  useEffect(() => {
+    // The last status stays on the page, as out of date, until the next one arrives.
+    const update = ({ clusterStatus, problem }: PageState) =>
+      setNews((last) => ({ clusterStatus: clusterStatus ?? last.clusterStatus, problem }));
+    return isPaused ? update({ problem: "Updates are paused." }) : follow(update);
+  }, [isPaused]);
   const { clusterStatus, problem } = news;
   const summary = problem === undefined ? clusterStatus && verdictText(clusterStatus) : "no updates";
   useEffect(() => {
@@ -47,7 +53,7 @@ function App() {
       <main>
         <Verdict {...news} />
         {clusterStatus !== undefined && (
-          <>
+          <StaleSince.Provider value={problem === undefined ? undefined : timeOf(clusterStatus.atMs)}>
             <Problems {...clusterStatus} />
             <Groups {...clusterStatus} />
             <Symptoms {...clusterStatus} />
@@ -64,7 +70,7 @@ function App() {
             <Collections {...clusterStatus} />
             <History {...clusterStatus} />
             <Events {...clusterStatus} />
-          </>
+          </StaleSince.Provider>
         )}
       </main>
     </>

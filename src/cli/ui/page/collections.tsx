@@ -1,7 +1,7 @@
 import type { CollectionsSummary } from "../../../inspection/index.ts";
 import { sizeOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { Bar, byName, countOf, useFirst } from "./parts.tsx";
+import { Bar, byName, Count, LastKnown, Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;
 /** Collections of one group. */
@@ -11,8 +11,8 @@ const FULL = 0.8;
 
 /** The section shows what each group of collections holds, and how full it is. */
 export function Collections({ groups }: DashboardData) {
-  const used = groups.flatMap(({ id, name, collections }) =>
-    collections === null || collections.count === 0 ? [] : [{ id, name, ...collections }],
+  const used = groups.flatMap(({ id, name, isLastKnown, collections }) =>
+    collections === null || collections.count === 0 ? [] : [{ id, name, isLastKnown, ...collections }],
   );
   const isFull = ({ bytes, bytesMax }: CollectionsSummary) => bytes >= bytesMax * FULL;
   const [shown, more] = useFirst(
@@ -21,8 +21,7 @@ export function Collections({ groups }: DashboardData) {
   );
   if (used.length === 0) return null;
   return (
-    <section aria-labelledby="collections">
-      <h2 id="collections">Collections</h2>
+    <Section id="collections" title="Collections">
       <table>
         <thead>
           <tr>
@@ -33,8 +32,11 @@ export function Collections({ groups }: DashboardData) {
         </thead>
         <tbody>
           {shown.map((group) => (
-            <tr key={group.id}>
-              <th scope="row">{group.name}</th>
+            <tr key={group.id} class={group.isLastKnown && "stale"}>
+              <th scope="row">
+                {group.name}
+                <LastKnown {...group} />
+              </th>
               <td data-label="Memory" class="whole">
                 <Bar
                   part={Math.min(1, group.bytes / group.bytesMax)}
@@ -50,7 +52,7 @@ export function Collections({ groups }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }
 
@@ -67,13 +69,15 @@ function Entries({ name: group, count, listed }: CollectionsSummary & { readonly
       <ul class="entries">
         {shown.map(({ name, kind, entries }) => (
           <li key={`${kind} ${name}`}>
-            <b>{name}</b> <span class="soft">{kind}</span> {countOf(entries)}
+            <b>{name}</b> <span class="soft">{kind}</span> <Count of={entries} />
           </li>
         ))}
       </ul>
       {more}
       {count > listed.length && (
-        <p class="soft">{countOf(count - listed.length)} smaller collections are not listed.</p>
+        <p class="soft">
+          <Count of={count - listed.length} /> smaller collections are not listed.
+        </p>
       )}
     </>
   );

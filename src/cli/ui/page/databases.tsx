@@ -1,6 +1,6 @@
 import { copyText, databasesOf, freeSpaceText, sizeOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { Bar, useFirst } from "./parts.tsx";
+import { Bar, Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;
 
@@ -10,8 +10,7 @@ export function Databases({ groups }: DashboardData) {
   const [shown, more] = useFirst(databases, SHOWN);
   if (databases.length === 0) return null;
   return (
-    <section aria-labelledby="databases">
-      <h2 id="databases">Databases</h2>
+    <Section id="databases" title="Databases">
       <table>
         <thead>
           <tr>
@@ -46,6 +45,6 @@ export function Databases({ groups }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }

@@ -1,6 +1,6 @@
 import { lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { Sentence, useFirst } from "./parts.tsx";
+import { Section, Sentence, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
@@ -9,8 +9,7 @@ export function Events({ events, atMs }: DashboardData) {
   const [shown, more] = useFirst([...events].reverse(), SHOWN);
   if (events.length === 0) return null;
   return (
-    <section aria-labelledby="events">
-      <h2 id="events">Events</h2>
+    <Section id="events" title="Events">
       <table class="events">
         <thead>
           <tr>
@@ -22,7 +21,7 @@ export function Events({ events, atMs }: DashboardData) {
         <tbody>
           {shown.map(({ atMs: then, message, group }) => (
             <tr key={`${then} ${group} ${message}`}>
-              <td>{lengthOf(atMs - then)} ago</td>
+              <td class="when">{lengthOf(atMs - then)} ago</td>
               <td>
                 <Sentence text={message} />
               </td>
@@ -32,6 +31,6 @@ export function Events({ events, atMs }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }

@@ -5,7 +5,7 @@ import type { DashboardData } from "../dashboard-data.ts";
 import { PageServer } from "../page-server.ts";
 import { follow, type PageState } from "./follow-updates.ts";
 
-const WELL = { network: "shop", statusOptions: "", verdict: "well", summary: "healthy" } as const;
+const WELL = { network: "shop", networkOptions: "", verdict: "well", summary: "healthy" } as const;
 const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], services: [], events: [] } as const;
 
 /** What the feed uses of a browser. */

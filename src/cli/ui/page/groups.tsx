@@ -1,7 +1,7 @@
 import type { GroupSummary } from "../../../inspection/index.ts";
 import { votersText } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { byName, countOf, Sign, useFirst } from "./parts.tsx";
+import { byName, Count, Section, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 /** Above this number, dots are harder to read than digits. */
@@ -15,8 +15,7 @@ export function Groups({ groups }: DashboardData) {
   );
   if (groups.length === 0) return null;
   return (
-    <section aria-labelledby="groups">
-      <h2 id="groups">Groups</h2>
+    <Section id="groups" title="Groups">
       <table>
         <thead>
           <tr>
@@ -38,7 +37,7 @@ export function Groups({ groups }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }
 
@@ -54,17 +53,19 @@ function GroupRow(group: GroupSummary) {
       <th scope="row">
         <Sign level={level} /> {name} <span class="hidden">{state}</span>
       </th>
-      <td data-label="Leader">{leader ?? (takesWrites || cannotStore ? "–" : <b class="down">none</b>)}</td>
-      <td data-label="Voters" class="voters">
+      <td data-label="Leader" class="whole">
+        {leader ?? (takesWrites || cannotStore ? "–" : <b class="down">none</b>)}
+      </td>
+      <td data-label="Voters" class="whole">
         <span>
           <Dots here={votersConnected} all={voters} /> {votersText(group)}
         </span>
       </td>
       <td data-label="Lag" class="number">
-        {countOf(lag)}
+        <Count of={lag} />
       </td>
       <td data-label="Writes/s" class="number">
-        {countOf(perSecond)}
+        <Count of={perSecond} />
       </td>
     </tr>
   );

@@ -1,14 +1,16 @@
+import { useContext } from "preact/hooks";
 import type { EventSummary } from "../../../inspection/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import type { PageGroupHistory } from "../history-chart-data.ts";
-import { countOf, useFirst } from "./parts.tsx";
+import { countOf, Section, StaleSince, useFirst } from "./parts.tsx";
 import { delayOf, extremesOf, minutesOf, PLOT, pathsOf, twoDigitsOf } from "./plot.ts";
 
 const SHOWN = 3;
 
 /** Plots each group's recent write rate and latency. All plotted data is also available as text. */
-export function History({ history, events, atMs }: DashboardData) {
+export function History({ history, groups, events, atMs }: DashboardData) {
+  const isStale = useContext(StaleSince) !== undefined;
   const [shown, more] = useFirst(history?.groups ?? [], SHOWN);
   if (history === undefined) return null;
   const { fromMs, stepMs, leftOut } = history;
@@ -20,13 +22,13 @@ export function History({ history, events, atMs }: DashboardData) {
   const marks = new Map(shown.map(({ name }) => [name, ofGroup(name)]));
   const signs = new Set([...marks.values()].flat().map(({ sign }) => sign));
   return (
-    <section aria-labelledby="history">
-      <h2 id="history">Writes and latency in the last {lengthOf(atMs - fromMs)}</h2>
+    <Section id="history" title={`Writes and latency in the last ${lengthOf(atMs - fromMs)}`}>
       {shown.map((group) => {
         const to = (group.writes.length * stepMs) / (atMs - fromMs);
-        const common = { to, stepMs, marks: marks.get(group.name) ?? [] };
+        const isCurrent = !isStale && groups.some(({ name, isLastKnown }) => name === group.name && !isLastKnown);
+        const common = { to, stepMs, isCurrent, marks: marks.get(group.name) ?? [] };
         return (
-          <figure key={group.name}>
+          <figure key={group.name} class={isCurrent ? undefined : "stale"}>
             <figcaption>{group.name}</figcaption>
             <Plot {...common} title="Writes/s" values={group.writes} textOf={rateOf} />
             <Plot {...common} title="Mean latency" values={group.callMs} textOf={delayOf} />
@@ -49,7 +51,7 @@ export function History({ history, events, atMs }: DashboardData) {
       )}
       {more}
       {leftOut > 0 && <p class="soft">{leftOut} other groups had fewer writes.</p>}
-    </section>
+    </Section>
   );
 }
 
@@ -72,17 +74,20 @@ interface PlotProps {
   /** Where the last step ends, from 0 to 1. */
   readonly to: number;
   readonly marks: readonly Mark[];
+  /** False if the last value may be from long ago. */
+  readonly isCurrent: boolean;
 }
 
-function Plot({ title, values, textOf, stepMs, to, marks }: PlotProps) {
+function Plot({ title, values, textOf, stepMs, to, marks, isCurrent }: PlotProps) {
   const extremes = extremesOf(values);
-  const last = extremes?.last === undefined ? "–" : textOf(extremes.last);
+  const value = isCurrent ? extremes?.last : values.findLast((one): one is number => one !== null);
+  const last = `${isCurrent ? "latest" : "last known"} ${value === undefined ? "–" : textOf(value)}`;
   const { line, area } = pathsOf(values, { from: 0, to });
   return (
     <div class="plot">
       <div class="ends">
         <span class="soft">{title}</span>
-        <span>{extremes === undefined ? "–" : `latest ${last}, highest ${textOf(extremes.most)}`}</span>
+        <span>{extremes === undefined ? "–" : `${last}, highest ${textOf(extremes.most)}`}</span>
       </div>
       {extremes !== undefined && (
         <p class="hidden">

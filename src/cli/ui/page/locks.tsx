@@ -1,7 +1,7 @@
 import type { GroupSummary } from "../../../inspection/index.ts";
 import { lengthOf, locksOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { countOf, useFirst } from "./parts.tsx";
+import { Count, LastKnown, Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 8;
 
@@ -16,9 +16,13 @@ export function Locks({ groups, atMs }: DashboardData) {
   // Where locks are taken for a moment, a section that came and went with them would move the page.
   if (count === 0 && !groups.some(hasLocks)) return null;
   return (
-    <section aria-labelledby="locks">
-      <h2 id="locks">Locks</h2>
-      {count === 0 && <p class="soft">No locks are held.</p>}
+    <Section id="locks" title="Locks">
+      {count === 0 && (
+        <p class="soft">
+          No locks are held.
+          <LastKnown isLastKnown={groups.some((group) => hasLocks(group) && group.isLastKnown)} />
+        </p>
+      )}
       {shown.length > 0 && (
         <table>
           <thead>
@@ -37,8 +41,11 @@ export function Locks({ groups, atMs }: DashboardData) {
           </thead>
           <tbody>
             {shown.map(({ group, collection, key, token, holder, holders, sinceMs, waiting }) => (
-              <tr key={`${group.id} ${token} ${collection}`}>
-                <th scope="row">{collection ?? "database"}</th>
+              <tr key={`${group.id} ${token} ${collection}`} class={group.isLastKnown && "stale"}>
+                <th scope="row">
+                  {collection ?? "database"}
+                  <LastKnown {...group} />
+                </th>
                 <td data-label="Key" class="whole">
                   {key ?? "–"}
                 </td>
@@ -49,10 +56,10 @@ export function Locks({ groups, atMs }: DashboardData) {
                   {holders > 1 ? `${holder} and ${holders - 1} more` : holder}
                 </td>
                 <td data-label="Held for at least" class="number">
-                  {lengthOf(atMs - sinceMs)}
+                  {group.isLastKnown ? "–" : lengthOf(atMs - sinceMs)}
                 </td>
                 <td data-label="Waiting" class={`number ${waiting > 0 ? "degraded" : ""}`}>
-                  {countOf(waiting)}
+                  <Count of={waiting} />
                 </td>
               </tr>
             ))}
@@ -60,8 +67,12 @@ export function Locks({ groups, atMs }: DashboardData) {
         </table>
       )}
       {more}
-      {count > locks.length && <p class="soft">{countOf(count - locks.length)} more locks are held but not listed.</p>}
-    </section>
+      {count > locks.length && (
+        <p class="soft">
+          <Count of={count - locks.length} /> more locks are held but not listed.
+        </p>
+      )}
+    </Section>
   );
 }
 

@@ -1,7 +1,7 @@
 import type { MembershipSummary, NodeSummary } from "../../../inspection/index.ts";
 import { addressText, lengthOf, membershipsByRole, roleLabel, sizeOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { byName, useFirst } from "./parts.tsx";
+import { byName, Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 60;
 /** With more groups than this, a node's roles are counted instead of shown in a column each. */
@@ -16,14 +16,13 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
   if (nodes.length === 0) return null;
   const columns = groups.length > COLUMNS_MAX ? undefined : groups;
   return (
-    <section aria-labelledby="nodes">
-      <h2 id="nodes">Nodes</h2>
+    <Section id="nodes" title="Nodes">
       <table>
         <thead>
           <tr>
             <th scope="col">Node</th>
             {columns?.map(({ id, name }) => (
-              <th scope="col" key={id}>
+              <th scope="col" key={id} class="name">
                 {name}
               </th>
             )) ?? <th scope="col">Groups</th>}
@@ -52,12 +51,12 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
               {columns?.map(({ id, name }) => {
                 const membership = node.groups.find((one) => one.id === id);
                 return (
-                  <td key={id} data-label={name} class={membership === undefined ? "nothing" : ""}>
+                  <td key={id} data-label={name} class={membership === undefined ? "nothing" : "membership"}>
                     {membership !== undefined && <Role {...membership} />}
                   </td>
                 );
               }) ?? (
-                <td data-label="Groups">
+                <td data-label="Groups" class="whole">
                   <Roles {...node} />
                 </td>
               )}
@@ -67,7 +66,7 @@ export function Nodes({ nodes, groups, atMs }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }
 
@@ -86,7 +85,7 @@ function Role({ count, ...membership }: MembershipSummary & { readonly count?: n
 
 function Roles(node: NodeSummary) {
   return (
-    <span>
+    <span class="roles">
       {membershipsByRole(node).map((same) => (
         <Role key={roleLabel(same[0])} {...same[0]} count={same.length} />
       ))}
@@ -107,7 +106,13 @@ function Life({
   if (!hasAnswered) {
     return (
       <td colSpan={4} class="reason">
-        {heardMs === null ? reason : `unreachable for ${lengthOf(atMs - heardMs)}`}
+        {heardMs === null ? (
+          reason
+        ) : (
+          <>
+            unreachable for <span class="number">{lengthOf(atMs - heardMs)}</span>
+          </>
+        )}
       </td>
     );
   }

@@ -1,4 +1,5 @@
-import { useState } from "preact/hooks";
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useState } from "preact/hooks";
 
 export type Level = "well" | "degraded" | "down" | "unknown" | "note";
 
@@ -18,6 +19,38 @@ export function Sign({ level }: { readonly level: Level }) {
       <path d={SHAPES[level]} />
     </svg>
   );
+}
+
+/** While the page gets no updates: the time of its data, as text. */
+export const StaleSince = createContext<string | undefined>(undefined);
+
+interface SectionProps {
+  readonly id: string;
+  readonly title: string;
+  readonly children: ComponentChildren;
+}
+
+/** Each section says when its data is out of date, because the headline may be scrolled out of view. */
+export function Section({ id, title, children }: SectionProps) {
+  const since = useContext(StaleSince);
+  return (
+    <section aria-labelledby={id} class={since === undefined ? undefined : "stale"}>
+      <h2 id={id}>
+        {title} {since !== undefined && <span class="last-known">last known at {since}</span>}
+      </h2>
+      {children}
+    </section>
+  );
+}
+
+/** Marks figures from the state of a group that may be out of date. */
+export function LastKnown({ isLastKnown }: { readonly isLastKnown?: boolean | undefined }) {
+  return isLastKnown ? (
+    <>
+      {" "}
+      <span class="last-known">last known</span>
+    </>
+  ) : null;
 }
 
 /** A sentence whose names stand between backticks. */
@@ -69,8 +102,15 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
   return a.name.localeCompare(b.name, "en", { numeric: true });
 }
 
-export function countOf(value: number | null): string {
-  return value === null ? "–" : Math.round(value).toLocaleString("en", { notation: "compact" });
+export function countOf(value: number): string {
+  return Math.round(value).toLocaleString("en", { notation: "compact" });
+}
+
+/** A count. If it is rounded, it shows its exact value on hover. */
+export function Count({ of: value }: { readonly of: number | null }) {
+  if (value === null) return <>–</>;
+  const [text, exact] = [countOf(value), Math.round(value).toLocaleString("en")];
+  return text === exact ? text : <abbr title={exact}>{text}</abbr>;
 }
 
 const NAMES_MAX = 3;

@@ -1,37 +1,35 @@
 import { shellWord } from "../../../terminal/text/index.ts";
 import { lengthOf } from "../../commands/status-text.ts";
-import type { DashboardData } from "../dashboard-data.ts";
-import { Command, Sentence, Sign, useFirst } from "./parts.tsx";
+import type { DashboardData, DiskMember } from "../dashboard-data.ts";
+import { Command, Section, Sentence, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 /** Groups that a problem shows commands for. */
 const COMMANDS_MAX = 4;
+const SHORT_ID_LENGTH = 10;
+/** A complete `mosaik jobs` command in a message. Nodes do not know the options with which it finds their network. */
+const JOBS_COMMAND = /`mosaik jobs \w+( ([\w./:@%+,-]+|'[^'`]*'))+(?=`)/g;
 
 /** Lists problems with their duration and fix, in the same words as `mosaik status`. */
-export function Problems({ problems, notes, atMs, statusOptions }: DashboardData) {
+export function Problems(status: DashboardData) {
+  const { problems, notes, atMs, networkOptions } = status;
   const [shown, more] = useFirst(problems, SHOWN);
   const [shownNotes, moreNotes] = useFirst(notes, SHOWN);
   if (problems.length + notes.length === 0) return null;
   return (
-    <section aria-labelledby="problems">
-      <h2 id="problems">{problems.length > 0 ? "Problems" : "Notes"}</h2>
+    <Section id="problems" title={problems.length > 0 ? "Problems" : "Notes"}>
       <ul>
-        {shown.map(({ code, level, message, sinceMs, groups }) => (
-          <li key={`${code} ${message}`}>
-            <Sign level={level === "advisory" ? "degraded" : level} />
+        {shown.map((problem) => (
+          <li key={`${problem.code} ${problem.message}`}>
+            <Sign level={problem.level === "advisory" ? "degraded" : problem.level} />
             <div>
               <p>
-                <Sentence text={message} />{" "}
+                <Sentence text={problem.message.replace(JOBS_COMMAND, (command) => command + networkOptions)} />{" "}
                 <span class="soft">
-                  (for {lengthOf(atMs - sinceMs)}) [{code}]
+                  (for {lengthOf(atMs - problem.sinceMs)}) [{problem.code}]
                 </span>
               </p>
-              <Commands
-                // A lost group is usually known only by its id, which no command accepts.
-                names={code === "group-lost" ? [] : groups.slice(0, COMMANDS_MAX)}
-                statusOptions={statusOptions}
-                isLost={code === "no-quorum" && level === "down"}
-              />
+              <Commands {...status} problem={problem} />
             </div>
           </li>
         ))}
@@ -46,35 +44,50 @@ export function Problems({ problems, notes, atMs, statusOptions }: DashboardData
       </ul>
       {more}
       {moreNotes}
-    </section>
+    </Section>
   );
 }
 
-interface CommandsProps {
-  readonly names: readonly string[];
-  readonly statusOptions: string;
-  readonly isLost: boolean;
+interface CommandsProps extends Pick<DashboardData, "groups" | "networkOptions" | "diskMembers"> {
+  readonly problem: DashboardData["problems"][number];
 }
 
-/**
- * Builds commands only from group names and our own options, because a command in a node's message cannot be trusted.
- */
-function Commands({ names, statusOptions, isLost }: CommandsProps) {
-  const words = names.flatMap((name) => shellWord(name) ?? []);
+/** Builds commands only from quoted names and our own options, because a node's message cannot be trusted. */
+function Commands({ problem, groups, networkOptions, diskMembers = [] }: CommandsProps) {
+  const named = groups
+    // No command accepts the short id of a group whose name is unknown.
+    .filter(({ id, name }) => problem.groups.includes(name) && name !== id.slice(0, SHORT_ID_LENGTH))
+    .flatMap(({ id, name }) => {
+      const word = shellWord(name);
+      return word === undefined ? [] : [{ word, member: diskMembers.find(({ group }) => group === id) }];
+    })
+    .slice(0, COMMANDS_MAX);
+  const isLost = problem.code === "no-quorum" && problem.level === "down" && named.length > 0;
   return (
     <>
-      {words.map((word) => (
-        <Command key={word} text={`mosaik status ${word}${statusOptions}`} />
+      {named.map(({ word }) => (
+        <Command key={word} text={`mosaik status ${word}${networkOptions}`} />
       ))}
-      {isLost && words.length > 0 && (
-        <p>
-          If the missing nodes will never return, this command shows what would be lost. Run it on a member's host, with{" "}
-          <code>--data-dir</code> or <code>MOSAIK_DATA_DIR</code> set to the service's data directory.{" "}
-          {words.map((word) => (
-            <Command key={word} text={`mosaik recover ${word}`} />
-          ))}
-        </p>
-      )}
+      {isLost && <p>If the missing nodes will never return, see what a recovery would lose:</p>}
+      {isLost && named.map((one) => <Recovery key={one.word} {...one} networkOptions={networkOptions} />)}
     </>
+  );
+}
+
+interface RecoveryProps extends Pick<DashboardData, "networkOptions"> {
+  /** The group's name, quoted for a shell. */
+  readonly word: string;
+  /** Undefined for an in-memory group, which is recovered over the network. */
+  readonly member: DiskMember | undefined;
+}
+
+function Recovery({ word, member, networkOptions }: RecoveryProps) {
+  if (member === undefined) return <Command text={`mosaik recover ${word}${networkOptions}`} />;
+  const path = member.dataDir && shellWord(member.dataDir);
+  return (
+    <p>
+      On the host of <b>{member.node}</b>, as the service's user{!path && ", with MOSAIK_DATA_DIR set"}:{" "}
+      <Command text={`mosaik recover ${word}${path ? ` --data-dir ${path}` : ""}`} />
+    </p>
   );
 }

@@ -1,6 +1,6 @@
 import { lengthOf, queuesOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { byName, countOf, useFirst } from "./parts.tsx";
+import { byName, Count, LastKnown, Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 const COUNTS = [
@@ -27,8 +27,7 @@ export function Queues({ groups }: DashboardData) {
   if (rows.length === 0) return null;
   const hasLag = rows.some(({ lag }) => lag !== undefined);
   return (
-    <section aria-labelledby="queues">
-      <h2 id="queues">Queues</h2>
+    <Section id="queues" title="Queues">
       <table>
         <thead>
           <tr>
@@ -43,20 +42,21 @@ export function Queues({ groups }: DashboardData) {
           </tr>
         </thead>
         <tbody>
-          {shown.map(({ name, counts, workers, isPaused, isStuck, oldestWaitingMs, lag }) => (
-            <tr key={name}>
+          {shown.map(({ name, counts, workers, isPaused, isStuck, oldestWaitingMs, lag, isLastKnown }) => (
+            <tr key={name} class={isLastKnown && "stale"}>
               <th scope="row">
                 {name} {isPaused && <span class="soft">paused</span>}
+                <LastKnown isLastKnown={isLastKnown} />
               </th>
               <td data-label="Workers" class={isStuck ? "number degraded" : "number"}>
-                {workers === 0 ? "none" : countOf(workers)}
+                {workers === 0 ? "none" : <Count of={workers} />}
               </td>
               <td data-label="Oldest waiting" class="number">
                 {oldestWaitingMs === undefined ? "–" : lengthOf(oldestWaitingMs)}
               </td>
               {hasLag && (
                 <td data-label="Lag" class="number">
-                  {lag === undefined ? "–" : countOf(lag)}
+                  <Count of={lag ?? null} />
                 </td>
               )}
               {COUNTS.map(([title, state]) => (
@@ -65,7 +65,7 @@ export function Queues({ groups }: DashboardData) {
                   data-label={title}
                   class={state === "failed" && counts.failed > 0 ? "number down" : "number"}
                 >
-                  {countOf(counts[state])}
+                  <Count of={counts[state]} />
                 </td>
               ))}
             </tr>
@@ -73,7 +73,11 @@ export function Queues({ groups }: DashboardData) {
         </tbody>
       </table>
       {more}
-      {unlisted > 0 && <p class="soft">{countOf(unlisted)} smaller queues are not listed.</p>}
-    </section>
+      {unlisted > 0 && (
+        <p class="soft">
+          <Count of={unlisted} /> smaller queues are not listed.
+        </p>
+      )}
+    </Section>
   );
 }

@@ -1,5 +1,5 @@
 import type { DashboardData } from "../dashboard-data.ts";
-import { useFirst } from "./parts.tsx";
+import { Section, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
@@ -8,8 +8,7 @@ export function RelayedLinks({ relayedLinks = [] }: DashboardData) {
   const [shown, more] = useFirst(relayedLinks, SHOWN);
   if (relayedLinks.length === 0) return null;
   return (
-    <section aria-labelledby="relayed-links">
-      <h2 id="relayed-links">Relayed links</h2>
+    <Section id="relayed-links" title="Relayed links">
       <table>
         <thead>
           <tr>
@@ -29,6 +28,6 @@ export function RelayedLinks({ relayedLinks = [] }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }

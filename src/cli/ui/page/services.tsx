@@ -1,21 +1,28 @@
+import type { ComponentChildren } from "preact";
+import { SERVICE_TOTALS } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { countOf, namesOf, useFirst } from "./parts.tsx";
+import { Count, namesOf, Section, useFirst } from "./parts.tsx";
+import { twoDigitsOf } from "./plot.ts";
 
 const SHOWN = 12;
 
 type Service = DashboardData["services"][number];
 
 /** Each column's title and text, and whether its figure is a warning or an error. */
-const COLUMNS: readonly (readonly [string, (service: Service) => string, ((service: Service) => string)?])[] = [
+const COLUMNS: readonly (readonly [
+  string,
+  (service: Service) => ComponentChildren,
+  ((service: Service) => string)?,
+])[] = [
   ["Calls/s", ({ perSecond }) => decimalOf(perSecond)],
   ["Failed/s", ({ failedPerSecond }) => decimalOf(failedPerSecond), failureLevelOf],
   ["p50", ({ p50Ms }) => latencyOf(p50Ms)],
   ["p99", ({ p99Ms }) => latencyOf(p99Ms)],
-  ["Total calls", ({ calls }) => countOf(calls)],
-  ["Total failed", ({ failed }) => countOf(failed), ({ failed }) => (failed > 0 ? "degraded" : "")],
-  ["Unanswered", ({ unanswered }) => countOf(unanswered), ({ unanswered }) => (unanswered > 0 ? "degraded" : "")],
-  ["In flight", ({ inFlight }) => countOf(inFlight)],
-  ["Queued", ({ queued }) => countOf(queued)],
+  ["Total calls", ({ calls }) => <Count of={calls} />],
+  ["Total failed", ({ failed }) => <Count of={failed} />, ({ failed }) => (failed > 0 ? "degraded" : "")],
+  ["Unanswered", ({ unanswered }) => <Count of={unanswered} />, ({ unanswered }) => (unanswered > 0 ? "degraded" : "")],
+  ["In flight", ({ inFlight }) => <Count of={inFlight} />],
+  ["Queued", ({ queued }) => <Count of={queued} />],
 ];
 
 /** The table of services. Those without a server come first, then those that fail. */
@@ -26,14 +33,11 @@ export function Services({ services }: DashboardData) {
   const [shown, more] = useFirst(sorted, SHOWN);
   if (services.length === 0) return null;
   return (
-    <section aria-labelledby="services">
-      <h2 id="services">Services</h2>
+    <Section id="services" title="Services">
       <table>
         <thead>
           <tr>
             <th scope="col">Service</th>
-            <th scope="col">Servers</th>
-            <th scope="col">Callers</th>
             {COLUMNS.map(([title]) => (
               <th key={title} scope="col" class="number">
                 {title}
@@ -44,13 +48,13 @@ export function Services({ services }: DashboardData) {
         <tbody>
           {shown.map((service) => (
             <tr key={service.name}>
-              <th scope="row">{service.name}</th>
-              <td data-label="Servers" class={service.servers.length === 0 ? "whole down" : "whole"}>
-                {namesOf(service.servers) || "none"}
-              </td>
-              <td data-label="Callers" class="whole">
-                {namesOf(service.callers) || "none"}
-              </td>
+              <th scope="row">
+                {service.name}
+                <div class={service.servers.length === 0 ? "down" : "soft"}>
+                  servers: {namesOf(service.servers) || "none"}
+                </div>
+                <div class="soft">callers: {namesOf(service.callers) || "none"}</div>
+              </th>
               {COLUMNS.map(([title, textOf, levelOf]) => (
                 <td key={title} data-label={title} class={`number ${levelOf?.(service) ?? ""}`}>
                   {textOf(service)}
@@ -61,7 +65,8 @@ export function Services({ services }: DashboardData) {
         </tbody>
       </table>
       {more}
-    </section>
+      <p class="soft">{SERVICE_TOTALS}</p>
+    </Section>
   );
 }
 
@@ -71,12 +76,11 @@ function failureLevelOf({ perSecond, failedPerSecond }: Service): string {
 }
 
 /** Small figures keep two digits, so that a rare failure does not show as 0. */
-function decimalOf(value: number | null): string {
-  if (value === null) return "–";
-  return value < 10 ? String(Number(value.toPrecision(2))) : countOf(Math.round(value));
+function decimalOf(value: number | null): ComponentChildren {
+  return value !== null && value < 10 ? twoDigitsOf(value) : <Count of={value} />;
 }
 
-function latencyOf(ms: number | null): string {
+function latencyOf(ms: number | null): ComponentChildren {
   if (ms === null) return "–";
-  return ms < 1_000 ? `${decimalOf(ms)}\u00a0ms` : `${decimalOf(ms / 1_000)}\u00a0s`;
+  return ms < 1_000 ? <>{decimalOf(ms)} ms</> : <>{decimalOf(ms / 1_000)} s</>;
 }

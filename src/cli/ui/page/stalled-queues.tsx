@@ -1,13 +1,13 @@
 import { lengthOf, queuesOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
+import { Section } from "./parts.tsx";
 
 /** The queues that stand still, each with its oldest running job. */
 export function StalledQueues({ groups }: DashboardData) {
   const stalls = queuesOf(groups).queues.flatMap(({ name, stall }) => (stall ? [{ name, ...stall }] : []));
   if (stalls.length === 0) return null;
   return (
-    <section aria-labelledby="stalled-queues">
-      <h2 id="stalled-queues">Stalled queues</h2>
+    <Section id="stalled-queues" title="Stalled queues">
       <table>
         <thead>
           <tr>
@@ -42,6 +42,6 @@ export function StalledQueues({ groups }: DashboardData) {
           ))}
         </tbody>
       </table>
-    </section>
+    </Section>
   );
 }

@@ -1,5 +1,5 @@
 import type { DashboardData } from "../dashboard-data.ts";
-import { Bar, countOf, namesOf, useFirst } from "./parts.tsx";
+import { Bar, Count, namesOf, Section, useFirst } from "./parts.tsx";
 import { consumptionsOf } from "./stream-consumer-rows.ts";
 
 const SHOWN = 12;
@@ -10,8 +10,10 @@ export function Streams({ streams, nodes }: DashboardData) {
   if (streams.length === 0) return null;
   const addressOf = (id: string | undefined) => nodes.find((node) => node.id === id)?.address;
   return (
-    <section aria-labelledby="streams">
-      <h2 id="streams">{streams.some(({ name }) => name.startsWith("topic:")) ? "Streams and topics" : "Streams"}</h2>
+    <Section
+      id="streams"
+      title={streams.some(({ name }) => name.startsWith("topic:")) ? "Streams and topics" : "Streams"}
+    >
       <table>
         <thead>
           <tr>
@@ -47,17 +49,17 @@ export function Streams({ streams, nodes }: DashboardData) {
                 )}
               </td>
               <td data-label="Total missed" class="number">
-                {countOf(missed)}
+                <Count of={missed} />
               </td>
               <td data-label="Queued" class="number">
-                {countOf(queued)}
+                <Count of={queued} />
               </td>
             </tr>
           ))}
         </tbody>
       </table>
       {more}
-    </section>
+    </Section>
   );
 }
 

@@ -1,5 +1,8 @@
 import { callRowsOf, instabilityRowsOf } from "../../commands/symptom-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
+import { Section } from "./parts.tsx";
+
+const COUNTS = ["Calls", "Failed"];
 
 /** Each group's failed and slowest calls, failovers and reconnections, in the same words as `mosaik status`. */
 export function Symptoms({ groups }: DashboardData) {
@@ -24,7 +27,7 @@ export function Symptoms({ groups }: DashboardData) {
 interface TextTableProps {
   readonly id: string;
   readonly title: string;
-  /** The columns after the group's name. The last one has the longest text. */
+  /** The columns after the group's name. */
   readonly columns: readonly string[];
   readonly rows: readonly (readonly string[])[];
 }
@@ -32,13 +35,12 @@ interface TextTableProps {
 function TextTable({ id, title, columns, rows }: TextTableProps) {
   if (rows.length === 0) return null;
   return (
-    <section aria-labelledby={id}>
-      <h2 id={id}>{title}</h2>
+    <Section id={id} title={title}>
       <table>
         <thead>
           <tr>
             {["Group", ...columns].map((column) => (
-              <th key={column} scope="col">
+              <th key={column} scope="col" class={COUNTS.includes(column) ? "number" : undefined}>
                 {column}
               </th>
             ))}
@@ -49,7 +51,7 @@ function TextTable({ id, title, columns, rows }: TextTableProps) {
             <tr key={row}>
               <th scope="row">{group}</th>
               {columns.map((column, at) => (
-                <td key={column} data-label={column} class={at === columns.length - 1 ? "whole most" : undefined}>
+                <td key={column} data-label={column} class={COUNTS.includes(column) ? "number" : "whole"}>
                   {cells[at] || "–"}
                 </td>
               ))}
@@ -57,6 +59,6 @@ function TextTable({ id, title, columns, rows }: TextTableProps) {
           ))}
         </tbody>
       </table>
-    </section>
+    </Section>
   );
 }

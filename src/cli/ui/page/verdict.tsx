@@ -34,14 +34,14 @@ function headlineOf({ clusterStatus, problem }: PageState): string {
   return verdictText(clusterStatus).replace(/^./, (first) => first.toUpperCase());
 }
 
-function Answers({ network, verdict, nodes }: DashboardData) {
+function Answers({ network, networkOptions, verdict, nodes }: DashboardData) {
   const count = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   return (
     <p>
       <b>{network}</b>: {count} of {nodes.length} nodes answered
       {verdict === "unknown" && (
         <>
-          . To find the cause, run: <Command text="mosaik doctor" />
+          . To find the cause, run: <Command text={`mosaik doctor${networkOptions}`} />
         </>
       )}
     </p>
