@@ -73,6 +73,8 @@ export interface SurveyRoundOptions {
    * stay hidden.
    */
   readonly groupSecrets?: readonly Secret[];
+  /** Addresses to try in addition to the configured ones. */
+  readonly addresses?: readonly string[];
   /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `graceMs`. */
   readonly isEnough?: (report: ReceivedReport) => boolean;
   /** With `isPatient`: replaces `timeoutMs`, for a caller that has used some of it. */
@@ -231,7 +233,7 @@ class Round {
 
   async run(): Promise<void> {
     for (const { id, address } of this.#visits.values()) this.#enqueueNode({ id, name: "", addresses: [address] });
-    for (const address of this.#options.addresses) {
+    for (const address of new Set([...this.#options.addresses, ...(this.#wanted.addresses ?? [])])) {
       const { id: pinned, addresses = [address] } = parsePeerAddress(address) ?? {};
       if (this.#visits.has(pinned ?? this.#found.get(address) ?? "")) continue;
       this.#waiting.push({ id: undefined, name: "", addresses, pinned });

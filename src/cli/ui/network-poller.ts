@@ -9,6 +9,8 @@ import { commandPartsOf, type Target } from "./suggested-commands.ts";
 
 /** Nodes send their whole event log, so events and history are requested only this often. */
 const HISTORY_EVERY_MS = 10_000;
+/** Few enough to be dialed concurrently. Any node that answers reports the others. */
+const RETRIED_MAX = 16;
 
 type Inspector = CommandSurvey & Pick<SurveyRoundOptions, "groupSecrets">;
 
@@ -22,6 +24,8 @@ export class NetworkPoller {
   #history: PageHistory | undefined;
   /** When events and history are requested next, by `performance.now`. */
   #historyDueMs = 0;
+  /** While no node answers: where the last ones were, because the configured node may never return. */
+  #addresses: readonly string[] = [];
 
   /** @param signal - aborts a survey that is waiting for an election */
   constructor(target: Target, inspector: Inspector, signal: AbortSignal) {
@@ -38,8 +42,12 @@ export class NetworkPoller {
     const options = hasPast ? { hasEvents: true, historySince: (node: string) => points.sinceMs(node) } : {};
     for (let tries = 1; ; tries++) {
       const leftMs = tries > 1 ? surveyor.leftMs : undefined;
-      const survey = this.#memory.add(await surveyor.poll({ ...options, groupSecrets, leftMs }));
+      const survey = this.#memory.add(
+        await surveyor.poll({ ...options, groupSecrets, leftMs, addresses: this.#addresses }),
+      );
       const clusterStatus = withAdvice(clusterStatusOf(survey), survey, adviceIfRefused);
+      const lost = survey.reports.length === 0 ? clusterStatus.nodes.filter(({ id }) => id !== null) : [];
+      this.#addresses = lost.flatMap(({ address }) => address ?? []).slice(-RETRIED_MAX);
       if (hasPast) {
         if (survey.reports.length > 0) this.#historyDueMs = performance.now() + HISTORY_EVERY_MS;
         points.add(survey.reports, survey.atMs);

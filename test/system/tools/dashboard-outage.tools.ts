@@ -9,7 +9,16 @@ import { after, before, it } from "node:test";
 import { type Browser, chromium, type Locator, type Page } from "playwright-core";
 import { shellQuoted } from "../../../src/terminal/index.ts";
 import { buildPage, startMosaik } from "../../features/cli/mosaik.ts";
-import { Children, type Ended, endOf, forkProgram, freePorts, kill, nextMessage } from "../../support/children.ts";
+import {
+  Children,
+  type Ended,
+  endOf,
+  forkProgram,
+  freePort,
+  freePorts,
+  kill,
+  nextMessage,
+} from "../../support/children.ts";
 import { program } from "../../support/program.ts";
 import { examine, LOOKS, open } from "./browser.ts";
 import { tool } from "./programs.ts";
@@ -142,13 +151,15 @@ it("keeps names and events once all nodes are dead, and calls no figure the late
   await examine(page, "all-dead", LOOKS.slice(0, 2));
 });
 
-it("does not show the replay after a restart as writes", { timeout: 180_000 }, async () => {
+it("finds restarted nodes, and does not show their replay as writes", { timeout: 180_000 }, async () => {
   const highest = async () => /highest \d+/.exec(await textOf(writesChart()))?.[0];
   const highestBefore = await highest();
   await page.evaluate(`
     globalThis.rates = new Set();
     new MutationObserver(() => rates.add(document.querySelector("td[data-label='Writes/s']")?.textContent ?? "–"))
       .observe(document.body, { subtree: true, childList: true, characterData: true })`);
+  // The address of `--at` stays dead.
+  addresses = addresses.with(0, `127.0.0.1:${await freePort()}`);
   await startNodes(NAMES.map(() => "restarted"));
   // The line starts again after the gap of the outage.
   const line = page.locator("figure", { hasText: "orders" }).locator("path:not([class])").first();
