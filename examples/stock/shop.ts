@@ -66,7 +66,6 @@ export function openShop(network: Network, { ship, databaseMaxBytes = 2 ** 30 }:
     /** Returns the id of the new order, or undefined if the item is not in stock. */
     async placeOrder(customer: string, item: string): Promise<string | undefined> {
       const order = { id: randomUUID(), customer, item };
-      // The callback runs again after a conflict, so it uses only `tx`.
       const isPlaced = await orm.transaction(async (tx) => {
         const taken = await tx
           .update(stock)

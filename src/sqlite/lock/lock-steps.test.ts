@@ -1,12 +1,13 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "../../env/index.ts";
+import { Rejection, SeededRandom } from "../../env/index.ts";
 import { CommandFeed } from "../member/command-feed.ts";
 import { decodeLockStep, encodeLockStep } from "./lock-steps.ts";
+import { WriterLock } from "./writer-lock.ts";
 
 const caller = new Uint8Array(16).fill(7);
 const SEED = `${"07".repeat(16)}${"00".repeat(4)}`;
-const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
+const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave", "pass"] as const;
 
 test("each lock step keeps its released encoding", () => {
   for (const [at, kind] of KINDS.entries()) {
@@ -40,4 +41,17 @@ test("a snapshot includes the lock's slots at version 2, but not at version 1", 
   const ticket = { owner: "07".repeat(16), id: 5, isTransaction: true };
   deepEqual(headAfterAcquire(2), ["first", 0, { tickets: [ticket], heardMs: 9 }]);
   ok(headAfterAcquire(1)?.length === 2);
+});
+
+test("from version 4 on, a write can pass the lock, but only if its process is the holder", () => {
+  const command = Uint8Array.of(0xab);
+  const pass = (version: number, sender: Uint8Array): unknown => {
+    const lock = new WriterLock();
+    lock.admit(encodeLockStep(caller, { kind: "acquire", id: 5 }), { position: 1, timeMs: 9, version });
+    const bytes = encodeLockStep(sender, { kind: "pass", id: 5, command });
+    return [lock.admit(bytes, { position: 2, timeMs: 9, version }), lock.state.tickets.map(({ id }) => id)];
+  };
+  deepEqual(pass(4, caller), [command, [5]]);
+  throws(() => pass(4, new Uint8Array(16)), Rejection);
+  throws(() => pass(3, caller), Rejection);
 });

@@ -1,7 +1,7 @@
 /**
  * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and a
- * slot's id in eight bytes. A `commit` and a `resend` continue with a whole SQL command. Since 0.6.0, and only sent at
- * version 2.
+ * slot's id in eight bytes. A `commit`, a `resend` and a `pass` continue with a whole SQL command. Since 0.6.0, and only
+ * sent from version 2 on. Since 0.13.0: `pass`, from version 4 on.
  */
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";
@@ -10,7 +10,9 @@ import { bufferOf } from "../sql/pages.ts";
  * `resend` and `leave` act on the slot of a process's plain writes, and the others on a transaction's. A new kind needs
  * a new version.
  */
-const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave"] as const;
+const KINDS = ["acquire", "renew", "release", "commit", "resend", "leave", "pass"] as const;
+/** The latest version of the state machine. Its SQL commands are those of version 3. */
+export const FIRST_VERSION_WITH_PASS = 4;
 const MARK = 0x80;
 /** An id can be a position, which is above 2 ** 48 after a restore. */
 const ID_BYTES = 8;
@@ -20,7 +22,7 @@ const NO_COMMAND = new Uint8Array(0);
 export interface LockStep {
   readonly kind: (typeof KINDS)[number];
   readonly id: number;
-  /** Empty unless it is a `commit` or a `resend`. */
+  /** Empty unless it is a `commit`, a `resend` or a `pass`. */
   readonly command?: Uint8Array;
 }
 

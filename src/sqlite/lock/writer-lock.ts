@@ -1,5 +1,6 @@
 import { Rejection } from "../../env/index.ts";
-import { decodeLockStep, type LockStep, ownerOf } from "./lock-steps.ts";
+import type { ApplyContext } from "../../groups/index.ts";
+import { decodeLockStep, FIRST_VERSION_WITH_PASS, type LockStep, ownerOf } from "./lock-steps.ts";
 
 /** The first slot is dropped if its process has not renewed it for this long, by the group's time. */
 export const LEASE_MS = 5_000;
@@ -21,6 +22,8 @@ export interface LockState {
   readonly heardMs: number;
 }
 
+type LockContext = Pick<ApplyContext, "position" | "timeMs" | "version">;
+
 export const FREE: LockState = { tickets: [], heardMs: 0 };
 
 export function holderOf({ tickets: [first] }: LockState): LockSlot | undefined {
@@ -34,7 +37,8 @@ export function holderOf({ tickets: [first] }: LockState): LockSlot | undefined 
  *
  * A transaction holds the lock while its slot is first, and all other writes are then rejected before they reach the
  * file. The state depends only on the log and the group's time, so all members reject the same writes. Commits are
- * still validated, so losing the lock can cause a conflict, but never a wrong result.
+ * still validated, so losing the lock can cause a conflict, but never a wrong result. The holder's process can
+ * let a write `pass`, which leaves the line as it is.
  *
  * For example, a transaction of process A holds the lock. B's `INSERT` is rejected, which gives B a slot, and then C
  * asks for the lock. After A's commit, B resends its write and removes its slot, and only then does C hold the lock.
@@ -50,8 +54,9 @@ export class WriterLock {
    * @returns the SQL command to run, if the entry has one
    * @throws Rejection if that command must wait for its turn
    */
-  admit(bytes: Uint8Array, position: number, timeMs: number): Uint8Array | undefined {
-    const step = decodeLockStep(bytes);
+  admit(bytes: Uint8Array, { position, timeMs, version }: LockContext): Uint8Array | undefined {
+    const decoded = decodeLockStep(bytes);
+    const step = decoded?.kind === "pass" && version < FIRST_VERSION_WITH_PASS ? undefined : decoded;
     if (step === undefined && this.state.tickets.length === 0) return bytes;
     this.#timeMs = timeMs;
     const owner = ownerOf(bytes);
@@ -62,7 +67,9 @@ export class WriterLock {
       this.#keep((ticket) => ticket.owner === owner);
     if (step === undefined) return this.#admitWrite(owner, 0, bytes, position);
     if (step.kind === "resend") return this.#admitWrite(owner, step.id, step.command, position);
-    return this.#takeStep(owner, step);
+    if (step.kind !== "pass") return this.#takeStep(owner, step);
+    if (holderOf(this.state)?.owner !== owner) throw new Rejection(LOCKED);
+    return step.command;
   }
 
   #takeStep(owner: string, { kind, id, command }: Required<LockStep>): Uint8Array | undefined {
