@@ -15,6 +15,8 @@ export async function checkVisits(three: Three, paths: Paths): Promise<void> {
   const read = async (url: string) => (await fetch(url)).text();
   match(await read(`${leaving.url}/about`), /About the shop/);
   const abandoned = await fetch(leaving.url + paths.events);
+  // Without it, nginx holds the events back.
+  equal(abandoned.headers.get("x-accel-buffering"), "no");
   await abandoned.body?.cancel();
   const ending = await openEventStream(leaving.url + paths.events, "data: connected");
   const continuing = await openEventStream(staying.url + paths.events, "data: connected");
