@@ -1,10 +1,10 @@
-// The Nuxt recipe of docs/guides/frameworks.md, with the pack and the newest Nuxt.
+// The Nuxt recipe of examples/recipes, with the pack and the newest Nuxt.
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { recipeOf } from "../../lint/docs/recipes.ts";
+import { recipeIn } from "../../lint/docs/recipes.ts";
 import { freePorts } from "../../support/children.ts";
 import { nodeOf } from "./nodes.ts";
 import { copyProject, installWithNpm } from "./project.ts";
@@ -26,7 +26,7 @@ export const NUXT: Trial = {
     const project = await copyProject("nuxt", folder);
     await installWithNpm(project, pack);
     cpSync(OBSERVE, join(project, "observe.mjs"));
-    writeFiles(project, recipeOf("Nuxt"));
+    writeFiles(project, recipeIn("nuxt"));
 
     const { stdout, stderr } = await run(project, node, [NUXT_BIN, "build"], VARIABLES);
     doesNotMatch(stdout, /network started/);

@@ -1,8 +1,8 @@
-// The SvelteKit recipe of docs/guides/frameworks.md, with the pack and the newest SvelteKit.
+// The SvelteKit recipe of examples/recipes, with the pack and the newest SvelteKit.
 import { doesNotMatch, match } from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { recipeOf } from "../../lint/docs/recipes.ts";
+import { recipeIn } from "../../lint/docs/recipes.ts";
 import { nodeOf } from "./nodes.ts";
 import { copyProject, installWithNpm } from "./project.ts";
 import { withThree, writeFiles } from "./recipe-processes.ts";
@@ -20,7 +20,7 @@ export const SVELTEKIT: Trial = {
     const project = await copyProject("sveltekit", folder);
     await installWithNpm(project, pack);
     cpSync(join(import.meta.dirname, "projects/frameworks/observe.mjs"), join(project, "observe.mjs"));
-    writeFiles(project, recipeOf("SvelteKit"));
+    writeFiles(project, recipeIn("sveltekit"));
     const vite = ["node_modules/vite/bin/vite.js", "build"];
     const { stdout } = await run(project, node, vite, { NODE_OPTIONS: "--import=./observe.mjs" });
     doesNotMatch(stdout, /network started/);

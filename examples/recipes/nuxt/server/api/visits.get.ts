@@ -1,0 +1,6 @@
+export default defineEventHandler(async () => {
+  const { visits, changes } = await cluster();
+  const { result } = await visits.increment("home");
+  await changes.publish("home", result).catch(console.warn); // the visit is counted even if this fails
+  return { visits: result };
+});

@@ -1,0 +1,4 @@
+declare module "#migrations" {
+  const scripts: string[];
+  export default scripts;
+}
