@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { DEFAULT_EXPECT } from "../../../src/cli/run-member.ts";
-import { post, TOKEN } from "../../features/cli/serve-kit.ts";
+import { METRICS_TOKEN, post, TOKEN } from "../../features/cli/serve-kit.ts";
 import {
   at,
   CONTAINER,
@@ -25,6 +25,7 @@ const visits = readObjects("examples/kubernetes/visits.yaml");
 const compose = at(parseYaml(read("examples/compose/compose.yaml")), "services.visits");
 const shop = readObjects("examples/serve/kubernetes.yaml");
 const unit = readUnit("examples/systemd/orders.service");
+const [, SCRAPE_PORT] = /^ENV SCRAPE_PORT=(\d+)$/m.exec(read("examples/Dockerfile")) ?? [];
 
 /** What docs/operating/limits.md says that a group needs at the default `maxBytes`. */
 const [, NEEDED_MEMORY_MIB, NEEDED_DISK_MIB] =
@@ -71,7 +72,9 @@ describe("the manifests fit together", () => {
       deepEqual(ports, [
         { name: "mosaik", containerPort: at(peers, "spec.ports.0.port") },
         { name: "http", containerPort: "8080" },
+        ...(objects === shop ? [] : [{ name: "metrics", containerPort: SCRAPE_PORT }]),
       ]);
+      if (objects !== shop) equal(at(peers, "spec.ports.1.port"), SCRAPE_PORT);
       const env = variablesOf(pods);
       equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
       equal(env["MOSAIK_LISTEN"], "[::]:7000");
@@ -320,12 +323,14 @@ describe("members run with the environment of their manifest", () => {
     const names = (env: unknown) => new Set(Object.keys(env as Variables).map((name) => name.replace(/_FILE$/, "")));
     deepEqual(names(at(server, "environment")), names(shared));
 
-    await using cluster = await Cluster.of({ ...variablesOf(set), MOSAIK_HTTP_TOKEN: TOKEN }, "src/cli/index.ts");
+    const tokens = { MOSAIK_HTTP_TOKEN: TOKEN, MOSAIK_METRICS_TOKEN: METRICS_TOKEN };
+    await using cluster = await Cluster.of({ ...variablesOf(set), ...tokens }, "src/cli/index.ts");
     const args = command.slice(1).map((word) => word.replace("[::]:8080", "127.0.0.1:0"));
     const servers = await Promise.all([1, 2, 3].map((number) => cluster.start(number, "shop", args)));
     await Promise.all(servers.map((member) => untilReady(member, "shop")));
     const [ada, bob] = servers as [Member, Member];
     await check(at(server, "healthcheck.test") as string[], ada);
+    equal((await fetch(`${ada.url}/metrics`, { headers: { authorization: `Bearer ${METRICS_TOKEN}` } })).status, 200);
     const increment = async ({ url }: Member) => (await post(url, { calls: [["stock", "increment", "tea"]] })).text();
     match(await increment(ada), /"result":1\b/);
     await end(ada);
