@@ -1,9 +1,9 @@
-import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } from "../collections/index.ts";
+import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
+import { expiringAt } from "./expiry.ts";
 import { PendingWrites } from "./pending-writes.ts";
 import { readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
 import { storedKey } from "./stored-key.ts";
 import { restartLimitNumbers } from "./unnamed-limits.ts";
-import { writeUntil } from "./write-with-expiry.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
@@ -53,8 +53,8 @@ export class HitCounters {
 
   /** Moves the end of the current window. */
   async extend(key: string, leftMs: number): Promise<void> {
-    const touch = (lifetime: Lifetime) => this.#counts.touch(storedKey(key), lifetime);
-    await this.#trackWrite([key], () => writeUntil(this.#group, Date.now() + leftMs, this.#options.timeoutMs, touch));
+    const options = expiringAt(this.#group, Date.now() + leftMs, this.#options.timeoutMs);
+    await this.#trackWrite([key], () => this.#counts.touch(storedKey(key), options));
   }
 
   async reset(key: string): Promise<void> {
@@ -77,8 +77,8 @@ export class HitCounters {
   }
 
   async #addHits(key: string, by: number, endMs: number): Promise<number> {
-    const add = (lifetime: Lifetime) => this.#counts.increment(storedKey(key), by, lifetime);
-    return (await writeUntil(this.#group, endMs, this.#options.timeoutMs, add)).result;
+    const options = expiringAt(this.#group, endMs, this.#options.timeoutMs);
+    return (await this.#counts.increment(storedKey(key), by, options)).result;
   }
 
   #trackWrite<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {

@@ -19,7 +19,7 @@ export class KeyvEntries {
   readonly #group: CollectionGroup;
   readonly #name: string;
   readonly #options: StoreOptions;
-  readonly #map: ReplicatedMap<string, unknown>;
+  readonly #map: Pick<ReplicatedMap<string, unknown>, "get" | "keys">;
   readonly #writer: CacheWriter;
 
   /** @param budgetBytes - 0 if nothing is evicted */
@@ -27,7 +27,7 @@ export class KeyvEntries {
     this.#group = group;
     this.#name = collectionName(options.name ?? "keyv", namespace);
     this.#options = options;
-    this.#map = group.collection(defineMap(this.#name));
+    this.#map = group.collection(defineMap(this.#name), { readOnly: true });
     this.#writer = group.collection(cacheWriterOf(this.#name, budgetBytes));
   }
 

@@ -7,10 +7,10 @@ import {
   type ReplicatedMap,
 } from "../collections/index.ts";
 import { badOption, type Options } from "../env/index.ts";
+import { DATE_MS_MAX, expiringAt } from "./expiry.ts";
 import { PendingWrites } from "./pending-writes.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
 import { storedKey } from "./stored-key.ts";
-import { DATE_MS_MAX, type ExpiringWrite, ttlUntil, writeUntil } from "./write-with-expiry.ts";
 
 /**
  * Options of `sessionStore`, which has these corner cases:
@@ -60,17 +60,6 @@ type Done<T = void> = (error?: unknown, result?: T) => void;
 interface StoreBase {
   /** Builds a request's session from the stored data. */
   createSession(request: Incoming, stored: Session): Session;
-}
-
-/** A write that may be sent again with `ttlMs`. */
-interface Repeatable {
-  readonly id: string;
-  /** A later write that makes the retry obsolete. This write then shares its outcome. */
-  supersededBy?: Promise<unknown>;
-  /** This write creates the session, so a later write that only replaces one cannot supersede it. */
-  readonly isNew: boolean;
-  /** Stores the data of such a later write in place of the retry. */
-  retry?: () => Promise<unknown>;
 }
 
 const DAY_MS = 86_400_000;
@@ -249,7 +238,6 @@ class Sessions {
   readonly #group: CollectionGroup;
   readonly #options: SessionOptions;
   readonly #sessions: ReplicatedMap<string, Session>;
-  readonly #repeatable = new Set<Repeatable>();
   readonly #name: string;
 
   constructor(group: CollectionGroup, options: SessionOptions) {
@@ -282,8 +270,7 @@ class Sessions {
     const endMs = this.#expiryOf(session);
     if (endMs <= Date.now()) return this.delete(id);
     const data = dataOf(id, session);
-    const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(storedKey(id), data, lifetime);
-    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () => this.#writeSession(id, endMs, set, true));
+    await this.#trackWrite(id, () => this.#sessions.set(storedKey(id), data, this.#expiringAt(endMs)));
   }
 
   /**
@@ -296,15 +283,7 @@ class Sessions {
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const [key, data] = [storedKey(id), dataOf(id, session)];
     const next = (now: Session | undefined): Session | undefined => now && replacementOf(now, data, keepsCookie);
-    const pending = this.#pendingWritesOf(id);
-    for (const one of pending.filter(({ isNew }) => isNew)) {
-      one.retry = () => this.#sessions.set(key, data, ttlUntil(endMs, this.#options.timeoutMs));
-    }
-    await this.#supersedeWrites(
-      id,
-      pending.filter(({ isNew }) => !isNew),
-      () => this.#writeSession(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
-    );
+    await this.#trackWrite(id, () => this.#sessions.update(key, next, this.#expiringAt(endMs)));
   }
 
   /**
@@ -322,8 +301,7 @@ class Sessions {
       if (now === undefined || generationOf(id, now) !== generation) throw sessionGone();
       return hasEnded ? undefined : replacementOf(now, data, keepsCookie);
     };
-    const update = (lifetime: Lifetime) => this.#sessions.update(storedKey(id), next, lifetime);
-    await this.#supersedeWrites(id, [], () => this.#writeSession(id, endMs, update));
+    await this.#trackWrite(id, () => this.#sessions.update(storedKey(id), next, this.#expiringAt(endMs)));
   }
 
   /** @param afterMs - skips a renewal that would gain less than this */
@@ -334,39 +312,27 @@ class Sessions {
     const stored = this.#readLocalSession(id);
     if (keepsCookie && this.#canSkipRenewal(stored, endMs, afterMs)) return;
     if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
-      await this.#writeSession(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
+      await this.#sessions.touch(key, this.#expiringAt(endMs));
       return;
     }
     // The request has changed `maxAge`, as "remember me" does, and later requests need the new value.
     const cookie = dataOf(key, { cookie: session.cookie });
-    const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
-    await this.#supersedeWrites(id, [], () => this.#writeSession(id, endMs, update));
+    const next = (now: Session | undefined): Session | undefined => now && { ...now, ...cookie };
+    await this.#trackWrite(id, () => this.#sessions.update(key, next, this.#expiringAt(endMs)));
   }
 
   async delete(id: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersedeWrites(id, this.#pendingWritesOf(id), () =>
-      this.#sessions.delete(storedKey(id), { timeoutMs }),
-    );
+    await this.#trackWrite(id, () => this.#sessions.delete(storedKey(id), { timeoutMs }));
   }
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersedeWrites(undefined, [...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
+    await this.#trackWrite(undefined, () => this.#sessions.clear({ timeoutMs }));
   }
 
-  #pendingWritesOf(id: string): Repeatable[] {
-    return [...this.#repeatable].filter((one) => one.id === id);
-  }
-
-  /** Starts a write that neither reads nor the retries of earlier writes may overtake. */
-  #supersedeWrites(
-    id: string | undefined,
-    earlier: readonly Repeatable[],
-    write: () => Promise<unknown>,
-  ): Promise<unknown> {
-    const written = PendingWrites.run(this.#group, this.#name, { keys: id === undefined ? undefined : [id] }, write);
-    for (const one of earlier) one.supersededBy = written;
-    return written;
+  /** Starts a write that later reads wait for. */
+  #trackWrite(id: string | undefined, write: () => Promise<unknown>): Promise<unknown> {
+    return PendingWrites.run(this.#group, this.#name, { keys: id === undefined ? undefined : [id] }, write);
   }
 
   async #readAfterWrites<T>(id: string | undefined, read: () => T): Promise<T> {
@@ -374,16 +340,8 @@ class Sessions {
     return readFrom(this.#group, this.#options, read);
   }
 
-  /** A session expires by the wall clock, because express-session accepts any session that the store returns. */
-  async #writeSession(id: string, endMs: number, write: ExpiringWrite<unknown>, isNew = false): Promise<unknown> {
-    const call: Repeatable = { id, isNew };
-    this.#repeatable.add(call);
-    try {
-      const retry: typeof write = (ttl) => call.supersededBy ?? call.retry?.() ?? write(ttl);
-      return await writeUntil(this.#group, endMs, this.#options.timeoutMs, write, retry);
-    } finally {
-      this.#repeatable.delete(call);
-    }
+  #expiringAt(endMs: number): Lifetime & LeaseOptions {
+    return expiringAt(this.#group, endMs, this.#options.timeoutMs);
   }
 
   #expiryOf({ cookie }: Session): number {

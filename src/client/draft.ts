@@ -1,7 +1,7 @@
 import { badOption, wrongCall } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { overlaps, targetOf, type WriteTarget } from "./key-order.ts";
-import { encodeWrite, isAmbiguous, localOptions, WRITES } from "./methods.ts";
+import { encodeWrite, isAmbiguous, lacksPosition, localOptions, WRITES } from "./methods.ts";
 import { encode, withOption } from "./protocol.ts";
 import type { RemoteOn } from "./types.ts";
 
@@ -45,8 +45,9 @@ export function openDraft(
     for (const method of Object.keys(WRITES)) {
       view[method] = (...input: unknown[]): void => {
         checkOpen();
+        const options = localOptions(method, input) ?? {};
         const isData =
-          isAmbiguous(method, input) && !connection.leases.has(localOptions(method, input)?.lease as object);
+          isAmbiguous(method, input) && !connection.leases.has(options.lease as object) && !lacksPosition(options);
         const [text, deadline] = isData
           ? [encode(name, method, ...input)]
           : encodeWrite(connection, name, method, input);

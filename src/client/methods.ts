@@ -29,7 +29,19 @@ export function publicMethod<Input extends unknown[], R>(
 export function localOptions(method: string, input: readonly unknown[]): Record<string, unknown> | undefined {
   const last = input.at(-1);
   const mayBeOptions = input.length > (WRITES[method] ?? 1) && isObject(last);
-  return mayBeOptions && ("signal" in last || "timeoutMs" in last || "lease" in last) ? last : undefined;
+  return mayBeOptions && ("signal" in last || "timeoutMs" in last || "lease" in last || lacksPosition(last))
+    ? last
+    : undefined;
+}
+
+/** An undefined option is not sent, so the gateway could not reject this one. */
+export function lacksPosition(options: { readonly ifPosition?: unknown }): boolean {
+  return "ifPosition" in options && options.ifPosition === undefined;
+}
+
+/** @throws `bad-option` */
+export function checkPosition(options: object): void {
+  if (lacksPosition(options)) throw badOption("ifPosition", "is undefined: write `entry?.position ?? 0`, or omit it");
 }
 
 /** `set("a", { timeoutMs: 5 })` passes options to a cell, but a value to a map. */
@@ -53,6 +65,7 @@ export function encodeWrite(
     throw badOption("prefix", "must not be empty");
   const options = localOptions(method, input);
   if (!options) return [encode(name, method, ...input), {}];
+  checkPosition(options);
   const { signal, timeoutMs, lease, ...rest } = options;
   const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS }) as Deadline;
   const sent = defined({ ...rest, lease: claimOf(connection, lease) });

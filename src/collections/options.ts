@@ -5,40 +5,35 @@ import type { Lease } from "./lease.ts";
 import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 
 /**
- * The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in
- * `WriteOptions` failed.
+ * The outcome of a write. By default, `result` is whether it changed anything, and `false` if its
+ * `ifPosition` did not hold.
  */
 export type Written<Result = boolean> = Promise<Positioned<Result>>;
 
 /**
- * Conditions for a write. If one fails, the result is `false` and nothing changes.
- *
- * A method rejects with `bad-option` if you pass an option that it does not support, such as `ttlMs` for `push`.
- * Unknown options are ignored and logged once, and so is an expiry option on `delete` or `clear`. `set` also
- * understands Redis's options, such as `NX` and `EX`.
+ * Conditions for a write. A method rejects with `bad-option` if you pass an option that it does not take, such as
+ * `ttlMs` for `push`.
  */
-export type WriteOptions = Deadline &
-  Options<{
-    /**
-     * Compare-and-swap: writes only if the key was last written at this `position`, which `entry` returns. With 0, the
-     * key must not exist.
-     */
-    ifPosition: number;
-    /**
-     * The lease of a lock that you hold. The write applies only if you still hold that lock when the write reaches the
-     * group.
-     */
-    lease: Lease;
-  }>;
+export type WriteOptions = LeaseOptions & {
+  /**
+   * Compare-and-swap: writes only if the key was last written at this `position`, which `entry` returns. Otherwise the
+   * result is `false`. With 0, the key must not exist, so write `entry?.position ?? 0`: `undefined` is an error.
+   */
+  readonly ifPosition?: number;
+};
 /**
  * With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with
  * `lease-lost` and changes nothing.
  */
-export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
+export type LeaseOptions = Deadline &
+  Options<{
+    /** The lease of a lock that you hold. If that lock is lost, the write rejects with `lease-lost`. */
+    lease: Lease;
+  }>;
 /**
  * When an entry expires. A write with no lifetime makes the entry permanent, even if it had one before.
  *
- * `ttlMs` and `leaseMs` use the group's clock, which never runs faster than real time, so entries never expire early.
+ * `leaseMs` uses the group's clock, which never runs faster than real time, so a leased entry never expires early.
  * The clock keeps running during an election or a loss of quorum. It pauses while all voters are down. It also pauses
  * if a majority of the voters restarts while disconnected from the rest. A graceful shutdown and a backup store the
  * clock, to within a second. If all voters crash, or close without a quorum, the clock continues from the last write or
@@ -58,34 +53,30 @@ export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
  * - The process catches up from a snapshot and cannot tell which of its keys were deleted, so it recreates all of them.
  * - The key has dropped out of the record, and the `delete` arrives just as the process is recreating it.
  *
- * With `expiresAt`:
+ * `ttlMs` and `expiresAt` set a deadline on the wall clock:
  * - Once a node's clock reaches the deadline, its reads and writes treat the entry as missing, even without a leader.
  *   The leader removes the entry when its own clock reaches the deadline, and `watch` then reports a `delete`.
  * - Keep your clocks synchronized. A node with a slow clock sees an entry until the leader removes it, and a node with
  *   a fast clock hides it early.
  * - A fast clock on the leader removes entries early for all nodes. So does a fast clock on a node that writes to those
- *   entries or reads them in a transaction.
+ *   entries or reads them in a transaction. A slow clock on the member that writes a `ttlMs` shortens it too.
  * - `watch({ initial: true })` skips entries that are past their deadline. If a skipped entry turns out to have been
  *   renewed, the watcher receives it later.
- * - `size` scans the whole collection if an entry has expired since the last call.
  * - Whether a write treats an entry as expired depends on when the write was sent, not on when it is applied.
  */
 export type Lifetime = {
   /**
-   * The entry's time to live. It counts on the group's clock, which pauses while the group is down, so the entry never
-   * expires early.
+   * The entry's time to live, from the call. It follows the wall clock of the member or gateway, never that of a
+   * client, so neither an outage nor the restore of a backup extends it.
    */
   readonly ttlMs?: number | undefined;
   /**
    * Keeps the entry while this process runs, like a key with a lease in etcd. The process renews it automatically, and
-   * it expires this long after the group last had contact with the process. Like `ttlMs`, it does not count down while
-   * the group is down.
+   * it expires this long after the group last had contact with the process. It does not count down while the group
+   * is down.
    */
   readonly leaseMs?: number | undefined;
-  /**
-   * When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. Unlike with `ttlMs`, neither
-   * an outage nor the restore of a backup extends the entry's life.
-   */
+  /** When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. */
   readonly expiresAt?: number | Date | undefined;
 };
 /** Options for the keys of a collection. */
@@ -138,6 +129,12 @@ export function lifetimeOf({ ttlMs, leaseMs, expiresAt }: Lifetime): LifetimeCha
     throw badOption("ttlMs", "cannot be combined with `leaseMs`: pass only one of them");
   if (ttlMs !== undefined) return { ttlMs: wholeMs("ttlMs", ttlMs, 1) };
   return leaseMs === undefined ? undefined : { leaseMs: leaseMsOf(leaseMs) };
+}
+
+/** Turns a time to live into a deadline, because the group's own clock stops while the group is down. */
+export function onWallClock(lifetime: LifetimeChange, clock: { readWallMs(): number }): LifetimeChange {
+  if (typeof lifetime !== "object" || !("ttlMs" in lifetime)) return lifetime;
+  return { expiresAt: Math.min(Math.ceil(clock.readWallMs() + lifetime.ttlMs), LIFETIME_MS_MAX) };
 }
 
 /** @throws `bad-option` */

@@ -1,7 +1,6 @@
 import {
   checkNotPromise,
   checkSynchronous,
-  DEADLINE,
   type Deadline,
   LIMITS,
   type MosaikError,
@@ -131,7 +130,7 @@ function writeWithin<R>(
   return access.allowUnhandled(written, options);
 }
 
-const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
+const METHOD: Method = { name: "transaction", takes: LEASED };
 
 /**
  * The draft's preconditions, followed by `expired`. Reads must not make a command too large, so where they would, one

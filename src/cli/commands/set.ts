@@ -38,12 +38,12 @@ unknown.`,
     const { typed, bytes } = call.values;
     const value = bytes ? storedBytes(text) : parseValue("the value", text, typed);
     const ttlMs = durationMs("ttl", call.values.ttl);
-    const ifPosition = positionOf(call.values["if-position"]);
+    const condition = conditionOf(call.values["if-position"]);
     return write(call, (map, { hasCodec, mayBeUsed }) => {
       const key = keyIn(map, keyText, call.values["key-type"], mayBeUsed);
       if (!bytes && hasCodec) throw wrongUsage(CUSTOM_CODEC);
       if (!bytes && !typed) checkPlain(map, key);
-      return map.set(key, value, { ttlMs, ifPosition });
+      return map.set(key, value, { ttlMs, ...condition });
     });
   },
 });
@@ -62,10 +62,10 @@ sent but its outcome is unknown.`,
   usesNetwork: true,
   options: { "if-position": IF_POSITION, "key-type": KEY_TYPE_OPTION },
   async run(call) {
-    const ifPosition = positionOf(call.values["if-position"]);
+    const condition = conditionOf(call.values["if-position"]);
     const [, text = ""] = call.arguments;
     // A key that exists in no type is simply not found.
-    return write(call, (map) => map.delete(knownKey(map, text, call.values["key-type"]) ?? text, { ifPosition }));
+    return write(call, (map) => map.delete(knownKey(map, text, call.values["key-type"]) ?? text, condition));
   },
 });
 
@@ -126,8 +126,8 @@ function checkPlain(map: AnyMap, key: Key): void {
   throw wrongUsage(`${problem}: pass \`--typed\`, and write the value as \`mosaik get --typed\` prints it`);
 }
 
-function positionOf(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
+function conditionOf(text: string | undefined): { readonly ifPosition?: number } {
+  if (text === undefined) return {};
   if (!/^\d{1,15}$/.test(text)) throw wrongUsage("`--if-position` must be the position of an entry, or 0");
-  return Number(text);
+  return { ifPosition: Number(text) };
 }

@@ -47,7 +47,7 @@ export function sendMany<T, R>(
 ): Written<R> {
   access.assertAlone(method.name);
   const work = async (): Written<R> => {
-    checkMethodOptions(access, method, options);
+    checkMethodOptions(method, options);
     // A string is iterable too, but no caller means its characters.
     if (Object(items) !== items || !(Symbol.iterator in items || Symbol.asyncIterator in items))
       throw badOption("items", `must be an array or another iterable of items, got ${kindOf(items)}`);

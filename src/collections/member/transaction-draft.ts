@@ -123,11 +123,13 @@ export class TransactionDraft extends LayeredStore {
     for (const [name, keys] of this.#read) {
       const collection = this.#state.find(name);
       if (!(collection instanceof KeyedCollection) || this.#wallMs < collection.earliestExpiresAt) continue;
-      for (const key of keys === "all" ? collection.entries.keys() : keys) {
-        const entry = collection.entries.get(key);
+      const isWhole = keys === "all";
+      const read = isWhole
+        ? collection.expiredAt(this.#wallMs)
+        : Array.from(keys, (key) => collection.entries.get(key));
+      for (const entry of read)
         if (entry !== undefined && expiresAtOf(entry.lifetime) <= this.#wallMs)
-          yield { name, key, position: entry.position, isWhole: keys === "all" };
-      }
+          yield { name, key: entry.key, position: entry.position, isWhole };
     }
   }
 

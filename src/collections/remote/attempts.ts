@@ -1,6 +1,5 @@
 import { backoffMs, badOption, kindOf, type Random, Rejection } from "../../env/index.ts";
-import { refusalError } from "../member/rejection-errors.ts";
-import { OR_FALSE } from "../member/write-helpers.ts";
+import { type Refused, refusalError } from "../member/rejection-errors.ts";
 import { durationOf } from "../queue/options.ts";
 import { storedFailure, storedResult, TIMED_OUT } from "../queue/outcome-codec.ts";
 import type { Operation } from "../state/index.ts";
@@ -73,7 +72,11 @@ export function planAttemptCall({ host, sender, writes }: Parts, call: RemoteCal
   ]);
   if (method === "fail") {
     const operations = [report(failureOf(options, job, host.env.random))];
-    return writeStep(context, { request: { ...request, operations, otherwise: OR_FALSE }, onLeaseLost });
+    const resultOfRefusal = (refused: Refused): false => {
+      if (refused.reason === "lease-lost") return false;
+      throw refusalError(refused, collection);
+    };
+    return writeStep(context, { request: { ...request, operations, resultOfRefusal }, onLeaseLost });
   }
   if (method === "save") {
     const operations = [

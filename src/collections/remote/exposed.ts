@@ -157,9 +157,9 @@ function isPlainObject(value: unknown): value is object {
 
 function remoteOptionsOf(options: unknown): AnyView {
   if (!isPlainObject(options)) throw badOption("options", `must be an object, got ${kindOf(options)}`);
-  // A `clear` without its prefix would delete everything, so the view must see a null one.
-  const given: AnyView =
-    "prefix" in options ? { ...withoutNulls(options), prefix: options.prefix } : withoutNulls(options);
+  const given: AnyView = { ...withoutNulls(options) };
+  // Without these, a write would delete everything or be unconditional, so the view must see a null one.
+  for (const name of ["prefix", "ifPosition"]) if (name in options) given[name] = (options as AnyView)[name];
   for (const [name, fix] of Object.entries(LOCAL_OPTIONS))
     if (given[name] !== undefined) throw badOption(name, `is not supported in a remote write: ${fix}`);
   return given;

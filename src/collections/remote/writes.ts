@@ -119,7 +119,7 @@ export class RemoteWrites {
   #requestOf(call: RemoteCall, caller: Caller, scope: WriteScope): Request<unknown> {
     const { request, lease } = this.#capture(call, caller, scope);
     if (lease === undefined) return request;
-    return { ...request, preconditions: [...(request.preconditions ?? []), this.#locks.preconditionOf(lease, caller)] };
+    return { ...request, preconditions: [this.#locks.preconditionOf(lease, caller), ...(request.preconditions ?? [])] };
   }
 
   #checkOf(check: unknown, caller: Caller): { readonly precondition: Precondition; readonly isMet: boolean } {

@@ -1,14 +1,7 @@
-import {
-  DEADLINE,
-  type Deadline,
-  limitWait,
-  logUnknownOptions,
-  type Subscription,
-  type Wait,
-} from "../../env/index.ts";
-import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { checkFields, DEADLINE, type Deadline, limitWait, type Subscription, type Wait } from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, ON_WRITES } from "../definition.ts";
 import type { Access } from "../member/access-types.ts";
-import { NO_OPTIONS } from "../member/write-helpers.ts";
+import { checkMethodOptions, NO_OPTIONS } from "../member/write-helpers.ts";
 import { allWritesOf, remoteCallsOf } from "../methods.ts";
 import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
@@ -16,7 +9,7 @@ import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
-import { logReadOptions } from "./read-options.ts";
+import { checkReadOptions } from "./read-options.ts";
 import { showContents } from "./show.ts";
 
 /** A single replicated value. */
@@ -42,12 +35,12 @@ export interface Cell<Value, In = Value> {
   value(options?: Deadline): Promise<Value>;
   /**
    * Stores the value. Removes the value's expiry, unless you pass a new one. Resolves with `{ position, result }`,
-   * which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold.
+   * which is always truthy: `result` is `false` if `ifPosition` did not hold.
    */
   set(value: In, options?: WriteOptions & Lifetime): Written;
   /**
    * Deletes the value. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if no value
-   * was set, or if `ifPosition` or `lease` did not hold.
+   * was set, or if `ifPosition` did not hold.
    */
   delete(options?: WriteOptions): Written;
   /**
@@ -101,6 +94,7 @@ export function defineCell<Value, In = Value>(
   name: string,
   options: ValueOptions<Value, In> = {},
 ): CollectionDefinition<Cell<Value, In>> {
+  checkFields(options, "options", ["schema", "codec"], ON_WRITES);
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.cell, values };
   return defineCollection(name, {
@@ -108,7 +102,6 @@ export function defineCell<Value, In = Value>(
     writes: CELL_WRITES,
     remote: { ...remoteCallsOf("cell"), watch: "value" },
     hasCodec: options.codec !== undefined,
-    ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new CellView(access, new Entries(access, parts), values),
   });
 }
@@ -126,6 +119,7 @@ export function defineOnce<Value, In = Value>(
   name: string,
   options: ValueOptions<Value, In> = {},
 ): CollectionDefinition<Once<Value, In>> {
+  checkFields(options, "options", ["schema", "codec"], ON_WRITES);
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.once, values };
   return defineCollection(name, {
@@ -133,7 +127,6 @@ export function defineOnce<Value, In = Value>(
     writes: ONCE_WRITES,
     remote: remoteCallsOf("once"),
     hasCodec: options.codec !== undefined,
-    ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new OnceView(access, new Entries(access, parts), values),
   });
 }
@@ -160,15 +153,14 @@ class OnceView<V, In> implements Once<V, In> {
   }
 
   get(options?: unknown): V | undefined {
-    logReadOptions(this.#access, "get", options);
+    checkReadOptions("get", options);
     const stored = this.entries.get(ONLY);
     return stored && this.values.decode(stored.value);
   }
 
   async value(options: Deadline = {}): Promise<V> {
-    const policy = { method: "value", logger: this.#access.logger };
-    logUnknownOptions(options, DEADLINE, policy);
-    const stored = await limitWait(this.#access.env, policy, options, (signal) =>
+    checkMethodOptions({ name: "value", takes: DEADLINE }, options);
+    const stored = await limitWait(this.#access.env, { method: "value" }, options, (signal) =>
       this.#access.until(() => this.entries.get(ONLY), { signal }),
     );
     return this.values.decode(stored.value);
@@ -188,7 +180,7 @@ class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
   }
 
   entry(options?: unknown): MapEntry<V> | undefined {
-    logReadOptions(this.#access, "entry", options);
+    checkReadOptions("entry", options);
     const stored = this.entries.get(ONLY);
     if (stored === undefined) return undefined;
     const { value, position, lifetime } = stored;

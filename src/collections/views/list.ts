@@ -1,7 +1,7 @@
 import {
   badOption,
+  checkFields,
   checkInteger,
-  DEADLINE,
   type Deadline,
   fieldsOf,
   kindOf,
@@ -10,11 +10,10 @@ import {
   type Wait,
 } from "../../env/index.ts";
 import type { Reset } from "../../groups/index.ts";
-import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { type CollectionDefinition, defineCollection } from "../definition.ts";
 import type { Access } from "../member/access-types.ts";
 import { sendMany } from "../member/send-many.ts";
 import {
-  ALL_OPTIONS,
   asNumber,
   CONDITIONAL,
   checkMethodOptions,
@@ -39,7 +38,7 @@ import {
 } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { ListChangeBuffer } from "./list-change-buffer.ts";
-import { logReadOptions } from "./read-options.ts";
+import { checkReadOptions } from "./read-options.ts";
 import { firstOf, showContents } from "./show.ts";
 
 /**
@@ -105,7 +104,7 @@ export interface ReplicatedList<Value, In = Value> extends Iterable<Value> {
   splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly Value[]>;
   /**
    * Removes and inserts values, like `Array.prototype.splice`, and the result is the removed values. The result is
-   * `false`, and nothing changes, if `lease` is lost or `changedAt` no longer equals `ifPosition`.
+   * `false`, and nothing changes, if `changedAt` no longer equals `ifPosition`.
    */
   splice(
     start: number,
@@ -141,6 +140,7 @@ export function defineList<Value, In = Value>(
   name: string,
   options: ValueOptions<Value, In> & Options<{ maxLength: number }> = {},
 ): CollectionDefinition<ReplicatedList<Value, In>> {
+  checkFields(options, "options", ["schema", "codec", "maxLength"]);
   const { maxLength } = options;
   if (maxLength !== undefined) checkInteger("maxLength", maxLength, 1);
   const values = new Values(name, options.schema, options.codec);
@@ -159,7 +159,6 @@ export function defineList<Value, In = Value>(
       watch: "list",
     },
     hasCodec: options.codec !== undefined,
-    ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
     followed: { name, codec: options.codec },
     view: (access) => new ListView(access, parts),
   });
@@ -168,16 +167,14 @@ export function defineList<Value, In = Value>(
 const WRITES = writeMethods<ReplicatedList<unknown>>(allWritesOf("list"));
 
 const METHOD = {
-  push: { name: "push", takes: LEASED, spelling: DEADLINE },
+  push: { name: "push", takes: LEASED },
   pushMany: { name: "pushMany", takes: LEASED },
-  pop: { name: "pop", takes: LEASED, spelling: DEADLINE },
-  shift: { name: "shift", takes: LEASED, spelling: DEADLINE },
-  splice: { name: "splice", takes: CONDITIONAL, spelling: CONDITIONAL },
+  pop: { name: "pop", takes: LEASED },
+  shift: { name: "shift", takes: LEASED },
+  splice: { name: "splice", takes: CONDITIONAL },
   watch: {
     name: "watch",
     takes: fieldsOf<Parameters<ReplicatedList<unknown>["watch"]>[0]>()(["signal", "since"]),
-    spelling: ["signal", "since"],
-    tolerates: ALL_OPTIONS,
   },
 } satisfies Record<string, Method>;
 
@@ -207,7 +204,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 
   at(index: number, options?: unknown): V | undefined {
-    logReadOptions(this.#access, "at", options);
+    checkReadOptions("at", options);
     const list = this.#readList;
     const whole = Math.trunc(index) || 0;
     const item = list?.sequence.at(whole < 0 ? list.size + whole : whole);
@@ -273,7 +270,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 
   watch(options: Wait & Options<{ since: number }> = {}): Subscription<ListChange<V> | Reset> {
-    checkMethodOptions(this.#access, METHOD.watch, options);
+    checkMethodOptions(METHOD.watch, options);
     const { since, signal } = options;
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
       throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);

@@ -1,6 +1,7 @@
 import {
   allowUnhandled,
   badOption,
+  checkFields,
   checkInteger,
   DEADLOCK,
   type Deadline,
@@ -13,7 +14,7 @@ import {
 import { UNTIMED } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Schema } from "../../wire/index.ts";
-import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { type CollectionDefinition, defineCollection } from "../definition.ts";
 import { type Key, parseKey } from "../keys.ts";
 import type { Lease } from "../lease.ts";
 import type { Access } from "../member/access-types.ts";
@@ -24,7 +25,7 @@ import { type KeyOptions, leaseMsOf } from "../options.ts";
 import { Warnings } from "../queue/warnings.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND, type LockCollection } from "../state/index.ts";
-import { logReadOptions } from "./read-options.ts";
+import { checkReadOptions } from "./read-options.ts";
 import { firstOf, showContents } from "./show.ts";
 
 /**
@@ -92,6 +93,7 @@ export function defineLocks<KeyType extends Key = string>(
   name: string,
   options: KeyOptions<KeyType> & Options<{ permits: number }> = {},
 ): CollectionDefinition<Locks<KeyType>> {
+  checkFields(options, "options", ["keys", "permits"]);
   const { keys, permits = 1 } = options;
   checkInteger("permits", permits, 1, LIMITS.lockPermitsMax);
   const lockRequestOf = (key: unknown, givenMs?: number): LockRequest => {
@@ -102,7 +104,6 @@ export function defineLocks<KeyType extends Key = string>(
     kind: KIND.locks,
     writes: WRITES,
     remote: { ...remoteCallsOf("locks"), lockRequestOf },
-    ignored: unknownIn(options, ["keys", "permits"]),
     view: (access) => new LocksView<KeyType>(access, name, lockRequestOf, keys),
   });
 }
@@ -111,9 +112,9 @@ const WRITES = writeMethods<Locks<Key>>(allWritesOf("locks"));
 
 const CALL = fieldsOf<Parameters<Locks<Key>["acquire"]>[1]>()(["signal", "timeoutMs", "leaseMs"]);
 const METHOD = {
-  acquire: { name: "acquire", takes: CALL, spelling: CALL },
-  tryAcquire: { name: "tryAcquire", takes: CALL, spelling: CALL },
-  run: { name: "run", takes: CALL, spelling: CALL },
+  acquire: { name: "acquire", takes: CALL },
+  tryAcquire: { name: "tryAcquire", takes: CALL },
+  run: { name: "run", takes: CALL },
 } satisfies Record<string, Method>;
 
 type RequestOf = (key: unknown, leaseMs?: number) => LockRequest;
@@ -137,7 +138,7 @@ class LocksView<K extends Key> implements Locks<K> {
   }
 
   holders(key: K, options?: unknown): readonly PeerId[] {
-    logReadOptions(this.#access, "holders", options);
+    checkReadOptions("holders", options);
     const checked = parseKey(this.#name, this.#keys, key);
     const locks = this.#access.read(this.#name, KIND.locks, checked) as LockCollection | undefined;
     return Array.from(locks?.holders(checked) ?? [], ({ peer }) => peer);
@@ -219,7 +220,7 @@ class LocksView<K extends Key> implements Locks<K> {
 
   /** @throws `bad-option` */
   #makeRequest(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
-    checkMethodOptions(this.#access, method, options);
+    checkMethodOptions(method, options);
     return this.#requestOf(key, options.leaseMs);
   }
 }

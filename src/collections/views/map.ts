@@ -1,5 +1,5 @@
-import type { Subscription } from "../../env/index.ts";
-import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { checkFields, type Subscription } from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, ON_WRITES } from "../definition.ts";
 import type { Key } from "../keys.ts";
 import type { Access } from "../member/access-types.ts";
 import { NO_OPTIONS } from "../member/write-helpers.ts";
@@ -18,7 +18,7 @@ import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries, entryPage } from "./entries.ts";
-import { logReadOptions } from "./read-options.ts";
+import { checkReadOptions } from "./read-options.ts";
 import type { MapPage, ScanOptions } from "./scan.ts";
 import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
@@ -28,7 +28,7 @@ export type MapEntry<Value> = {
   readonly value: Value;
   /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */
   readonly position: number;
-  /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */
+  /** Its remaining lifetime, or undefined if it has no end. */
   readonly expiresInMs: number | undefined;
 };
 
@@ -110,7 +110,7 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
   scan(options?: ScanOptions): MapPage<Key, Value>;
   /**
    * Stores `value` under `key`. Removes the key's expiry, unless you pass a new one. Resolves with
-   * `{ position, result }`, which is always truthy: `result` is `false` if `ifPosition` or `lease` did not hold. Calls
+   * `{ position, result }`, which is always truthy: `result` is `false` if `ifPosition` did not hold. Calls
    * apply in order even if you do not await them.
    *
    * @example
@@ -131,7 +131,7 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
   ): Written<void>;
   /**
    * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
-   * absent, or if `ifPosition` or `lease` did not hold.
+   * absent, or if `ifPosition` did not hold.
    */
   delete(key: Key, options?: WriteOptions): Written;
   /**
@@ -164,7 +164,7 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
   ): Written<Result>;
   /**
    * Adds `by` to the number at `key` atomically, with no retries however many callers compete. The result is the sum,
-   * or `NaN` if a condition fails. An absent key counts as 0, and a lifetime applies only when the key is created.
+   * or `NaN` if `ifPosition` did not hold. An absent key counts as 0, and a lifetime applies only when the key is created.
    *
    * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a
    * strict limit.
@@ -214,6 +214,7 @@ export function defineMap<KeyType extends Key = string, Value = unknown, In = Va
   name: string,
   options: KeyOptions<KeyType> & ValueOptions<Value, In> = {},
 ): CollectionDefinition<ReplicatedMap<KeyType, Value, In>> {
+  checkFields(options, "options", ["keys", "schema", "codec"], ON_WRITES);
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, kind: KIND.map, keys: options.keys, values };
   return defineCollection(name, {
@@ -229,7 +230,6 @@ export function defineMap<KeyType extends Key = string, Value = unknown, In = Va
       watch: "entries",
     },
     hasCodec: options.codec !== undefined,
-    ignored: unknownIn(options, ["keys", "schema", "codec"]),
     view: (access): ReplicatedMap<KeyType, Value, In> => new MapView(access, new Entries(access, parts), values),
   });
 }
@@ -256,18 +256,18 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
   }
 
   get(key: K, options?: unknown): V | undefined {
-    logReadOptions(this.#access, "get", options);
+    checkReadOptions("get", options);
     const stored = this.#entries.get(key);
     return stored && this.#values.decode(stored.value);
   }
 
   has(key: K, options?: unknown): boolean {
-    logReadOptions(this.#access, "has", options);
+    checkReadOptions("has", options);
     return this.#entries.get(key) !== undefined;
   }
 
   entry(key: K, options?: unknown): MapEntry<V> | undefined {
-    logReadOptions(this.#access, "entry", options);
+    checkReadOptions("entry", options);
     const stored = this.#entries.get(key);
     if (stored === undefined) return undefined;
     const { value, position, lifetime } = stored;

@@ -1,5 +1,5 @@
-import type { Subscription } from "../../env/index.ts";
-import { type CollectionDefinition, defineCollection, unknownIn } from "../definition.ts";
+import { checkFields, type Subscription } from "../../env/index.ts";
+import { type CollectionDefinition, defineCollection, ON_WRITES } from "../definition.ts";
 import type { Key } from "../keys.ts";
 import type { Access } from "../member/access-types.ts";
 import { NO_OPTIONS } from "../member/write-helpers.ts";
@@ -17,7 +17,7 @@ import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
 import { Values } from "../values.ts";
 import { Entries, entryPage } from "./entries.ts";
-import { logReadOptions } from "./read-options.ts";
+import { checkReadOptions } from "./read-options.ts";
 import type { ScanOptions, SetPage } from "./scan.ts";
 import { firstOf, showContents } from "./show.ts";
 import type { Synced, SyncedOption } from "./synced.ts";
@@ -68,7 +68,7 @@ export interface ReplicatedSet<Key> extends Iterable<Key> {
   addMany(keys: Iterable<Key> | AsyncIterable<Key>, options?: LeaseOptions & Lifetime): Written<void>;
   /**
    * Deletes `key`. Resolves with `{ position, result }`, which is always truthy. `result` is `false` if the key was
-   * absent, or if `ifPosition` or `lease` did not hold.
+   * absent, or if `ifPosition` did not hold.
    */
   delete(key: Key, options?: WriteOptions): Written;
   /**
@@ -107,6 +107,7 @@ export function defineSet<KeyType extends Key = string>(
   name: string,
   options: KeyOptions<KeyType> = {},
 ): CollectionDefinition<ReplicatedSet<KeyType>> {
+  checkFields(options, "options", ["keys"], ON_WRITES);
   const parts = {
     name,
     kind: KIND.set,
@@ -121,7 +122,6 @@ export function defineSet<KeyType extends Key = string>(
       pages: { keys: entryPage(parts, ({ key }) => key) },
       watch: "entries",
     },
-    ignored: unknownIn(options, ["keys"]),
     view: (access) => new SetView(access, new Entries(access, parts)),
   });
 }
@@ -129,11 +129,9 @@ export function defineSet<KeyType extends Key = string>(
 const WRITES = writeMethods<ReplicatedSet<Key>>(allWritesOf("set"));
 
 class SetView<K extends Key> implements ReplicatedSet<K> {
-  readonly #access: Access;
   readonly #entries: Entries<K, null, null>;
 
   constructor(access: Access, entries: Entries<K, null, null>) {
-    this.#access = access;
     this.#entries = entries;
     showContents(this, access, () => ({ set: entries.name, size: this.size, first: firstOf(this) }));
   }
@@ -143,7 +141,7 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
   }
 
   has(key: K, options?: unknown): boolean {
-    logReadOptions(this.#access, "has", options);
+    checkReadOptions("has", options);
     return this.#entries.get(key) !== undefined;
   }
 

@@ -10,10 +10,6 @@ import { nearestName } from "./spelling.ts";
 export interface LogUnknown {
   readonly method: string;
   readonly logger: Logger;
-  /** The names whose likely misspellings are rejected. Default: all known options. */
-  readonly spelling?: readonly string[];
-  /** Called before an unknown option is logged. It throws to reject that option. */
-  readonly checkUnknown?: (option: string) => void;
 }
 
 /** Unknown options are rejected, and so is anything but an object. This is for new methods. */
@@ -41,7 +37,7 @@ export function checkOptions<Options, const Names extends readonly string[]>(
     rejectMistakes(options, known);
     checkFields(options, "options", known, policy.elsewhere);
   } else {
-    rejectMistakes(options, policy.spelling ?? known);
+    rejectMistakes(options, known);
     logUnknownOptions(options, known, policy);
   }
 }
@@ -57,18 +53,9 @@ export function logUnknownOptions<Options, const Names extends readonly string[]
   if (typeof options !== "object" || options === null) return;
   for (const field of Object.keys(options)) {
     if (known.includes(field) || Reflect.get(options, field) === undefined) continue;
-    policy.checkUnknown?.(field);
-    const meant = known.find((name) => FOREIGN_NAMES[name]?.includes(field));
-    logIgnoredOption(policy.logger, policy.method, field, meant && `use \`${meant}\``);
+    logIgnoredOption(policy.logger, policy.method, field);
   }
 }
-
-/** What Redis clients and caches call our options. */
-const FOREIGN_NAMES: Readonly<Record<string, readonly string[]>> = {
-  ttlMs: ["EX", "PX", "ex", "px", "ttl", "expiration"],
-  expiresAt: ["EXAT", "PXAT", "exat", "pxat"],
-  ifPosition: ["NX", "XX", "nx", "xx", "condition"],
-};
 
 /** Option names come from the application, so the number and the length of those that are remembered need a bound. */
 const LOGGED_MAX = 256;
@@ -77,19 +64,14 @@ const NAME_LENGTH_MAX = 128;
 const LOGGED = new WeakMap<Logger, Set<string>>();
 
 /** Logs that a method ignores an option, once per node. */
-export function logIgnoredOption(
-  logger: Logger,
-  method: string,
-  name: string,
-  fix = "remove it, or check its spelling",
-): void {
+function logIgnoredOption(logger: Logger, method: string, name: string): void {
   if (logger === silentLogger) return;
   const logged = LOGGED.get(logger) ?? new Set<string>();
   const option = name.slice(0, NAME_LENGTH_MAX);
   const id = `${method} ${option}`;
   if (logged.size === LOGGED_MAX || logged.has(id)) return;
   LOGGED.set(logger, logged.add(id));
-  logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: ${fix}`);
+  logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: remove it, or check its spelling`);
 }
 
 function rejectMistakes(options: unknown, known: readonly string[]): void {

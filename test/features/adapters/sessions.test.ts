@@ -101,66 +101,6 @@ describe("sessions", () => {
     await group.when.matches(() => sessions.size === 0);
   });
 
-  it("end by the wall clock, or by a TTL while the group is being upgraded", async () => {
-    const expires = new Date(Date.now() + 3_600_000);
-    const lifetimes: Lifetime[] = [];
-    const set = async (_id: string, _data: unknown, lifetime: Lifetime): Promise<void> => {
-      lifetimes.push(lifetime);
-      if (lifetime.expiresAt === undefined) return;
-      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
-    };
-    const store = sessionStore(session.Store, { collection: () => ({ set }) } as never);
-    await promisify(store.set.bind(store))("id", { cookie: { expires } } as never);
-    deepEqual([lifetimes[0]?.expiresAt, Math.round(Number(lifetimes[1]?.ttlMs) / 3_600_000)], [expires, 1]);
-  });
-
-  it("stay destroyed if the write before is sent again with `ttlMs` during an upgrade", async () => {
-    const ids = new Set<string>();
-    const set = async (id: string, _: unknown, { expiresAt }: Lifetime): Promise<void> => {
-      if (expiresAt === undefined) return void ids.add(id);
-      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
-    };
-    const store = sessionStore(session.Store, {
-      collection: () => ({ set, delete: async (id: string) => ids.delete(id) }),
-    } as never);
-    const save = (id: string) =>
-      promisify(store.set.bind(store))(id, { cookie: { expires: new Date(Date.now() + 60_000) } } as never);
-    await Promise.all([save("kept"), save("destroyed"), promisify(store.destroy.bind(store))("destroyed")]);
-    deepEqual([...ids], ["kept"]);
-  });
-
-  it("keep the later of two saves if the first has to be sent again during an upgrade", async () => {
-    const saved: unknown[] = [];
-    const set = async (_id: string, { step }: { step: number }, { expiresAt }: Lifetime): Promise<void> => {
-      if (expiresAt === undefined) return void saved.push(step);
-      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
-    };
-    const store = sessionStore(session.Store, { collection: () => ({ set }) } as never);
-    const save = (step: number, expires?: Date) =>
-      promisify(store.set.bind(store))("id", { step, cookie: { expires } } as never);
-    await Promise.all([save(1, new Date(Date.now() + 60_000)), save(2)]);
-    equal(saved.at(-1), 2);
-  });
-
-  it("store a new session that is saved again while its first save is pending during an upgrade", async () => {
-    for (const expires of [undefined, new Date(Date.now() + 60_000)]) {
-      let saved: { step: number } | undefined;
-      const update = async (_id: string, next: (now: typeof saved) => typeof saved, { expiresAt }: Lifetime) => {
-        if (expiresAt !== undefined)
-          throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
-        saved = next(saved);
-      };
-      const set = (id: string, data: typeof saved, lifetime: Lifetime) => update(id, () => data, lifetime);
-      const store = sessionStore(session.Store, {
-        collection: () => ({ set, update, entry: () => undefined }),
-      } as never);
-      const save = (data: object) => promisify(store.set.bind(store))("id", data as never);
-      const loaded = store.createSession({ sessionID: "id" } as never, { step: 2, cookie: { expires } } as never);
-      await Promise.all([save({ step: 1, cookie: { expires: new Date(Date.now() + 60_000) } }), save(loaded)]);
-      equal(saved?.step, 2);
-    }
-  });
-
   it("without a majority a request fails, and with `weak` reads continue", async () => {
     await using pair = await Pair.open();
     const [strong, weak] = [

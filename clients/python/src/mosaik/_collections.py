@@ -16,6 +16,15 @@ K = TypeVar("K", bound=str | float)
 V = TypeVar("V")
 D = TypeVar("D")
 
+_ANY_POSITION: Any = object()
+
+
+def _position(if_position: int) -> int | None:
+    """`None` is an error, because `entry.position if entry else None` would make the write unconditional."""
+    if if_position is None:
+        raise MosaikError("bad-option", "`if_position` is None: pass 0 for a key that must not exist, or leave it out")
+    return None if if_position is _ANY_POSITION else if_position
+
 
 @dataclass(frozen=True)
 class Entry(Generic[V]):
@@ -89,13 +98,13 @@ class Map(Collection, Generic[K, V]):
         return entry.value if (entry := self.entry(key)) else default
 
     def set(
-        self, key: K, value: V, *, ttl: float | None = None, if_position: int | None = None, lease: Lease | None = None
+        self, key: K, value: V, *, ttl: float | None = None, if_position: int = _ANY_POSITION, lease: Lease | None = None
     ) -> bool:
-        return bool(self._write("set", key, value, ttlMs=ms(ttl), ifPosition=if_position, lease=lease))
+        return bool(self._write("set", key, value, ttlMs=ms(ttl), ifPosition=_position(if_position), lease=lease))
 
-    def delete(self, key: K, *, if_position: int | None = None, lease: Lease | None = None) -> bool:
+    def delete(self, key: K, *, if_position: int = _ANY_POSITION, lease: Lease | None = None) -> bool:
         """Returns whether it has deleted an entry."""
-        return bool(self._write("delete", key, ifPosition=if_position, lease=lease))
+        return bool(self._write("delete", key, ifPosition=_position(if_position), lease=lease))
 
     def increment(self, key: K, by: float = 1, *, ttl: float | None = None, lease: Lease | None = None) -> V:
         """Adds atomically, and returns the sum. A missing key counts as 0."""
@@ -160,12 +169,12 @@ class Cell(Collection, Generic[V]):
         return entry.value if (entry := self.entry()) else None
 
     def set(
-        self, value: V, *, ttl: float | None = None, if_position: int | None = None, lease: Lease | None = None
+        self, value: V, *, ttl: float | None = None, if_position: int = _ANY_POSITION, lease: Lease | None = None
     ) -> bool:
-        return bool(self._write("set", value, ttlMs=ms(ttl), ifPosition=if_position, lease=lease))
+        return bool(self._write("set", value, ttlMs=ms(ttl), ifPosition=_position(if_position), lease=lease))
 
-    def delete(self, *, if_position: int | None = None, lease: Lease | None = None) -> bool:
-        return bool(self._write("delete", ifPosition=if_position, lease=lease))
+    def delete(self, *, if_position: int = _ANY_POSITION, lease: Lease | None = None) -> bool:
+        return bool(self._write("delete", ifPosition=_position(if_position), lease=lease))
 
     def update(self, change: Callable[[V | None], V], *, lease: Lease | None = None) -> V:
         return self._update([], change, lease)

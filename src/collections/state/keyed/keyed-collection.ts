@@ -9,7 +9,8 @@ import { entryBytes } from "../memory-costs.ts";
 import type { StoredEntry } from "../stored-entry.ts";
 import { KeyMap } from "../structures/key-map.ts";
 import { type ItemMap, LayeredMap } from "../structures/layered-map.ts";
-import { SortedKeys } from "../structures/sorted-keys.ts";
+import { SortedIndex } from "../structures/sorted-index.ts";
+import { isKeyBefore, SortedKeys } from "../structures/sorted-keys.ts";
 import { EvictionOrder } from "./eviction-order.ts";
 
 /** In a snapshot, it marks a `usedAt` in front of the lifetime, whose tags are lower. Since version 4. */
@@ -18,6 +19,16 @@ const USED_TAG = 0x80;
 function readUse(reader: ByteReader): number {
   reader.skip(1);
   return reader.varint();
+}
+
+function hasDeadline(entry: StoredEntry | undefined): entry is StoredEntry {
+  return expiresAtOf(entry?.lifetime) !== Number.POSITIVE_INFINITY;
+}
+
+function compareDeadlines(a: StoredEntry, b: StoredEntry): number {
+  const difference = expiresAtOf(a.lifetime) - expiresAtOf(b.lifetime) || a.position - b.position;
+  if (difference !== 0 || a.key === b.key) return difference;
+  return isKeyBefore(a.key, b.key) ? -1 : 1;
 }
 
 /** Entries by their keys, in order of insertion: a map, a set, a cell, or a write-once value. */
@@ -34,6 +45,10 @@ export class KeyedCollection implements Collection {
   readonly evictable = { count: 0, bytes: 0 };
   #evictionOrder: EvictionOrder | undefined;
   #sortedKeys: SortedKeys | undefined;
+  /** The entries with an `expiresAt`, the earliest first. A fork has none, and uses that of its original. */
+  #byDeadline: SortedIndex<StoredEntry> | undefined;
+  /** The keys that a fork has written. */
+  #writtenKeys: Set<Key> | undefined;
 
   constructor(name: string, kind: Kind, original?: KeyedCollection) {
     this.name = name;
@@ -64,6 +79,9 @@ export class KeyedCollection implements Collection {
 
   recordChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
     this.#evictionOrder?.replace(before, after);
+    if (hasDeadline(before)) this.#byDeadline?.delete(before);
+    if (hasDeadline(after)) this.#byDeadline?.add(after);
+    if (after !== undefined) this.#writtenKeys?.add(after.key);
     this.#countEvictable(before, -1);
     this.#countEvictable(after, 1);
     if (before === undefined) this.#sortedKeys?.add((after as StoredEntry).key);
@@ -84,6 +102,7 @@ export class KeyedCollection implements Collection {
     else for (const { key } of all) entries.delete(key);
     Object.assign(this.evictable, { count: 0, bytes: 0 });
     this.#evictionOrder = undefined;
+    this.#byDeadline = undefined;
     this.#sortedKeys = undefined;
     return all;
   }
@@ -106,16 +125,32 @@ export class KeyedCollection implements Collection {
     this.earliestExpiresAt = Math.min(this.earliestExpiresAt, expiresAtOf(lifetime));
   }
 
-  /** The number of entries whose `expiresAt` has not passed. It visits all entries only if one may have expired. */
+  /** The number of entries whose `expiresAt` has not passed. */
   sizeAt(wallMs: number): number {
     if (wallMs < this.earliestExpiresAt) return this.size;
-    this.earliestExpiresAt = Number.POSITIVE_INFINITY;
-    let size = 0;
-    for (const { lifetime } of this.entries.values()) {
-      this.recordDeadline(lifetime);
-      if (expiresAtOf(lifetime) > wallMs) size++;
+    if (this.original !== undefined) return this.size - this.expiredAt(wallMs).length;
+    return this.size - this.#deadlineOrder.count(({ lifetime }) => expiresAtOf(lifetime) <= wallMs);
+  }
+
+  /** The entries whose `expiresAt` has passed, and that the leader has not removed yet. */
+  expiredAt(wallMs: number): readonly StoredEntry[] {
+    if (wallMs < this.earliestExpiresAt) return [];
+    const isExpired = (entry: StoredEntry | undefined): entry is StoredEntry => expiresAtOf(entry?.lifetime) <= wallMs;
+    if (this.original === undefined) return this.#deadlineOrder.leading(isExpired);
+    const keys = new Set(this.#writtenKeys);
+    for (const { key } of this.original.expiredAt(wallMs)) keys.add(key);
+    return Array.from(keys, (key) => this.entries.get(key)).filter(isExpired);
+  }
+
+  /** Built on first use, so only collections that are counted after an entry has expired pay for it. */
+  get #deadlineOrder(): SortedIndex<StoredEntry> {
+    if (this.#byDeadline === undefined) {
+      this.#byDeadline = new SortedIndex((one, other) => compareDeadlines(one, other) < 0);
+      const timed = [...this.entries.values()].filter(hasDeadline);
+      for (const entry of timed.sort(compareDeadlines)) this.#byDeadline.add(entry);
     }
-    return size;
+    this.earliestExpiresAt = expiresAtOf(this.#byDeadline.first?.lifetime);
+    return this.#byDeadline;
   }
 
   *timed(): Generator<{ readonly key: Key; readonly subject: Lifetime }> {
@@ -124,6 +159,7 @@ export class KeyedCollection implements Collection {
 
   fork(): KeyedCollection {
     const copy = new KeyedCollection(this.name, this.kind, this);
+    copy.#writtenKeys = new Set();
     copy.changedAt = this.changedAt;
     copy.earliestExpiresAt = this.earliestExpiresAt;
     return copy;

@@ -37,6 +37,11 @@ export class SortedIndex<T> {
     return this.#sequence.range(isBefore, isWithin, max);
   }
 
+  /** How many of the first items satisfy `isWithin`. */
+  count(isWithin: (item: T) => boolean): number {
+    return this.#sequence.count(isWithin);
+  }
+
   /** The first items, as long as `isWithin` holds. */
   leading(isWithin: (item: T) => boolean, max = Number.POSITIVE_INFINITY): T[] {
     return this.#sequence.range(() => false, isWithin, max);

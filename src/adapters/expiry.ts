@@ -1,33 +1,19 @@
 import { type CollectionGroup, internalsOf, type LeaseOptions, type Lifetime } from "../collections/index.ts";
-import { MosaikError, runningEnv } from "../env/index.ts";
-
-export type ExpiringWrite<T> = (lifetime: Lifetime & LeaseOptions) => Promise<T>;
+import { runningEnv } from "../env/index.ts";
 
 export const DATE_MS_MAX = 8.64e15;
 
 /**
- * Writes an entry that expires by the wall clock. While the group is still being upgraded, calls `retry` with a TTL
- * instead.
+ * The options of a write whose entry expires at `endMs`.
  *
  * @param endMs - a time on the clock of `Date.now()`
  */
-export async function writeUntil<T>(
+export function expiringAt(
   group: CollectionGroup,
   endMs: number,
   timeoutMs: number | undefined,
-  write: ExpiringWrite<T>,
-  retry = write,
-): Promise<T> {
-  try {
-    return await write({ expiresAt: onNodeClock(group, endMs), timeoutMs });
-  } catch (error) {
-    if (!MosaikError.is(error, "command-unsupported")) throw error;
-    return retry(ttlUntil(endMs, timeoutMs));
-  }
-}
-
-export function ttlUntil(endMs: number, timeoutMs: number | undefined): Lifetime & LeaseOptions {
-  return { ttlMs: Math.max(1, endMs - Date.now()), timeoutMs };
+): Lifetime & LeaseOptions {
+  return { expiresAt: onNodeClock(group, endMs), timeoutMs };
 }
 
 /**
