@@ -89,14 +89,8 @@ export type ValueOptions<Value, In> = {
   /**
    * Determines the type of the values and validates writes. It does not validate values that are already stored.
    *
-   * A map's `increment` adds the amount to this node's copy of the value, and validates that sum without transforming
-   * it. If the sum is invalid but the copy was stale, it validates again with the current value, unless this process
-   * has written to the key meanwhile. `increment` skips validation in these cases:
-   *
-   * - This process has a pending write to the same key, and the call is not part of a transaction.
-   * - The schema rejects or transforms the current value. A missing key counts as 0.
-   * - The schema transforms numbers, as `z.number().transform((n) => n * 100)` does. To detect this, mosaik passes 1 to
-   *   the schema and checks whether it returns a different value.
+   * A map's `increment` validates its sum without transforming it. It cannot do that if the schema scales numbers, as
+   * `z.number().transform((n) => n * 100)` does, because a sum is then not an input.
    */
   readonly schema?: Schema<Value, In> | undefined;
   /** Converts values to bytes and back, which class instances need. Default: MessagePack for plain data. */

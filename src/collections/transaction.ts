@@ -11,6 +11,7 @@ import type { NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access-types.ts";
 import { DraftAccess } from "./member/draft-access.ts";
+import { isCheckedAdd } from "./member/sum-guards.ts";
 import type { TransactionDraft } from "./member/transaction-draft.ts";
 import {
   computedRequestOf,
@@ -86,7 +87,7 @@ export function transact<R extends NotAsync>(
       const { operations } = draft;
       if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
       const preconditions = preconditionsWithin(draft, expired, operations);
-      if (attempt?.onBlind !== undefined && preconditions.every(({ type }) => type === "lease")) attempt.onBlind();
+      if (attempt?.onBlind !== undefined && isBlind(preconditions, operations)) attempt.onBlind();
       return { operations, preconditions, resultOf: () => ending.result };
     };
   });
@@ -94,6 +95,10 @@ export function transact<R extends NotAsync>(
   if (latest === undefined || (latest.signals.size === 0 && latest.timeoutMs === undefined))
     return access.write(attempts, options ?? {});
   return writeWithin(latest, access, attempts, options);
+}
+
+function isBlind(preconditions: readonly Precondition[], operations: readonly Operation[]): boolean {
+  return preconditions.every(({ type }) => type === "lease") && !operations.some(isCheckedAdd);
 }
 
 /** Runs the first attempt before the write starts, because the options of its writes can limit the call. */

@@ -28,7 +28,12 @@ export type Precondition =
       readonly key: Key;
       readonly position: number;
       readonly number: number;
-    };
+    }
+  /**
+   * This key holds the number `value`: 0 if it is absent, and NaN if it holds something else. Otherwise the call takes
+   * a place in the line. Since version 6.
+   */
+  | { readonly type: "number"; readonly collection: string; readonly key: Key; readonly value: number };
 
 export type LeasePrecondition = Extract<Precondition, { readonly type: "lease" }>;
 

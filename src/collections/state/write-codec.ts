@@ -12,7 +12,7 @@ const DOUBTFUL_MAX = 64;
 
 /** Bits of one byte. */
 const FLAG = { repeated: 1, waits: 2, clock: 4, session: 8, callHash: 16 } as const;
-const PRECONDITION = { key: 0, whole: 1, lease: 2 } as const;
+const PRECONDITION = { key: 0, whole: 1, lease: 2, number: 3 } as const;
 
 /** The types of operations that a build knows, by their codes. */
 export class OperationTypes {
@@ -249,7 +249,8 @@ function readName(reader: ByteReader): string {
 function writePrecondition(writer: ByteWriter, precondition: Precondition): void {
   writer.u8(PRECONDITION[precondition.type]).text(precondition.collection);
   if (precondition.type !== "whole") writeKey(writer, precondition.key);
-  writer.varint(precondition.position);
+  if (precondition.type === "number") writer.float64(precondition.value);
+  else writer.varint(precondition.position);
   if (precondition.type === "lease") writer.varint(precondition.number);
 }
 
@@ -257,6 +258,7 @@ function readPrecondition(reader: ByteReader): Precondition {
   const tag = reader.u8();
   const collection = reader.text(LIMITS.nameBytesMax);
   if (tag === PRECONDITION.whole) return { type: "whole", collection, position: reader.varint() };
+  if (tag === PRECONDITION.number) return { type: "number", collection, key: readKey(reader), value: reader.float64() };
   if (tag !== PRECONDITION.key && tag !== PRECONDITION.lease) throw new DecodeError("unknown precondition type");
   const key = readKey(reader);
   const position = reader.varint();

@@ -163,16 +163,14 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
     options?: WriteOptions & Lifetime,
   ): Written<Result>;
   /**
-   * Adds `by` to the number at `key` atomically, with no retries however many callers compete. The result is the sum,
-   * or `NaN` if `ifPosition` did not hold. An absent key counts as 0, and a lifetime applies only when the key is created.
-   *
-   * Increments that overlap, even in one process, can exceed the limit of a `schema` together: use `update` for a
-   * strict limit.
+   * Adds `by` to the number at `key` atomically, however many callers compete. The result is the sum, or `NaN` if
+   * `ifPosition` did not hold. An absent key counts as 0, and a lifetime applies only when the key is created.
    *
    * @example
    * const { result: total } = await stock.increment("tea", 10);
    *
-   * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
+   * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range;
+   * `schema-rejected` if the schema forbids the sum
    */
   increment(
     this: ReplicatedMap<Key, number>,
