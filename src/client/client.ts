@@ -6,14 +6,15 @@ import { ClientConnection } from "./connection.ts";
 import { Gateways } from "./gateways.ts";
 import { handleOf } from "./handle.ts";
 import { publicMethod } from "./methods.ts";
+import { PortableReadTracker } from "./portable-tracker.ts";
 import type { Fetch } from "./replies.ts";
+import type { TrackingEnv } from "./tracker.ts";
 import { transact } from "./transaction.ts";
 import type { GatewayClient, GatewayClientOptions, RemoteOn } from "./types.ts";
-import type { ClientEnv } from "./waits.ts";
 
 /** `connect`, with the platform passed in. */
 export function openClient(
-  env: ClientEnv,
+  env: TrackingEnv,
   url: OneOrMore<string>,
   options: GatewayClientOptions,
   defaultFetch?: Fetch,
@@ -23,7 +24,7 @@ export function openClient(
   if (![undefined, "strong", "weak"].includes(options.consistency))
     throw badOption("consistency", `must be "strong" or "weak", got "${String(options.consistency)}"`);
   const gateways = new Gateways(env, url, options.token, options.fetch ?? (defaultFetch as Fetch));
-  const connection = new ClientConnection(env, gateways, options);
+  const connection = new ClientConnection(env, gateways, env.tracker ?? new PortableReadTracker(), options);
   let onClosed: (value?: undefined) => void;
   const closed = new Promise<undefined>((resolve) => {
     onClosed = resolve;

@@ -7,6 +7,7 @@ import { OpenWrites } from "./open-writes.ts";
 import { closedError, notApplied } from "./protocol.ts";
 import { type Answered, type CallKind, CallSender, type SendOptions } from "./sender.ts";
 import { ClientSession } from "./session.ts";
+import type { ReadTracker } from "./tracker.ts";
 import type { GatewayClientOptions } from "./types.ts";
 import { type ClientEnv, ignore, wait } from "./waits.ts";
 
@@ -19,6 +20,7 @@ export class ClientConnection {
   readonly env: ClientEnv;
   readonly gateways: Gateways;
   readonly session: ClientSession;
+  readonly tracker: ReadTracker;
   readonly timeoutMs: number;
   readonly isWeak: boolean;
   readonly openWrites: OpenWrites;
@@ -43,9 +45,15 @@ export class ClientConnection {
   #open = 0;
   #onIdle: (() => void) | undefined;
 
-  constructor(env: ClientEnv, gateways: Gateways, { timeoutMs = 10_000, consistency }: GatewayClientOptions) {
+  constructor(
+    env: ClientEnv,
+    gateways: Gateways,
+    tracker: ReadTracker,
+    { timeoutMs = 10_000, consistency }: GatewayClientOptions,
+  ) {
     this.env = env;
     this.gateways = gateways;
+    this.tracker = tracker;
     this.session = new ClientSession(env);
     this.timeoutMs = timeoutMs;
     this.openWrites = new OpenWrites(env);

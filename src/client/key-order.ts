@@ -5,7 +5,6 @@ import { type Deadline, deferred } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
 import { notApplied } from "./protocol.ts";
 import type { Answered, SendOptions } from "./sender.ts";
-import { trackerOf } from "./tracker.ts";
 import { endsWithin, nowMs, within } from "./waits.ts";
 
 /** A retry gets at least this long, so that the deadline does not turn a conflict into an unknown outcome. */
@@ -15,7 +14,7 @@ export const CELL = Symbol();
 
 /**
  * What a write changes. Without a key, that is the whole collection, unless a read reveals the kind: see
- * `node/written-keys.ts`.
+ * `written-keys.ts`.
  */
 export type WriteTarget = readonly [collection: string, key?: unknown, method?: string, input?: readonly unknown[]];
 /** In workerd, a write stops with the request that made it, so its turn also ends with time. */
@@ -75,7 +74,7 @@ export function writeInOrder(
   const written = writeAfterUpdates(connection, targets, text, options);
   const timeoutMs = (options.timeoutMs ?? connection.timeoutMs) + RETRY_MS_MIN;
   for (const [name] of targets) connection.openWrites.add(name, written, timeoutMs);
-  trackerOf(connection)?.onWrite(targets);
+  connection.tracker.onWrite?.(targets);
   return written;
 }
 

@@ -1,6 +1,6 @@
 // A client does not know a collection's kind, so a `WriteTarget` has a key only for a write that a map has too. A read
 // tells the other kinds apart.
-import { overlaps, type WriteTarget } from "../key-order.ts";
+import { overlaps, type WriteTarget } from "./key-order.ts";
 
 /**
  * Like `overlaps`, but it also knows the keys of sets, queues and priority queues.

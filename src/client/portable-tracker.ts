@@ -1,0 +1,95 @@
+import { TRACKED_READS } from "../collections/index.ts";
+import { deferred, wrongCall } from "../env/index.ts";
+import { encode } from "./protocol.ts";
+import { type CallbackRun, type Check, callThen, type ReadTracker, readWithCheck } from "./tracker.ts";
+import { nowMs, within } from "./waits.ts";
+import { overlapsFor } from "./written-keys.ts";
+
+/** With more possible reads, a run is repeated with a hold, because its commit might not have room for them. */
+const GUESSES_MAX = 1_000;
+/** After this many stale runs in a row, two of them with a hold, the stale read is the callback's own. */
+const STALE_RUNS_MAX = 4;
+
+interface Running extends CallbackRun {
+  readonly ended: Promise<unknown>;
+  /** Until then, the results of possible reads wait for the end of this run. */
+  readonly holdEndMs: number;
+  /** By their JSON, so that a repeated read counts once. */
+  readonly reads: Map<string, Check>;
+  guesses: number;
+  /** A possible read of a key that the run had written before, so its result lacks that write. */
+  stale?: Check;
+}
+
+/**
+ * Tracks plain reads without async contexts. A read before the callback's first `await` is certainly its own. A later
+ * one may come from any caller of this client, so it counts for every callback that runs from its call to its result.
+ *
+ * The reads of other callers could then make a transaction conflict forever. So every other run holds back the results
+ * of possible reads, for twice as long as the previous run took. A callback that ends without them has not used them.
+ */
+export class PortableReadTracker implements ReadTracker {
+  readonly #running = new Set<Running>();
+  /** By transaction, what its latest run leaves to the next one. */
+  readonly #previous = new WeakMap<object, { readonly holdMs: number; readonly staleRuns: number }>();
+  /** The run whose callback is on the stack. */
+  #caller: Running | undefined;
+
+  run(given: CallbackRun): unknown {
+    const { connection, checks, transaction } = given;
+    const { holdMs, staleRuns } = this.#previous.get(transaction) ?? { holdMs: 0, staleRuns: 0 };
+    const startMs = nowMs(connection.env);
+    const { promise: ended, resolve } = deferred();
+    const run: Running = { ...given, ended, holdEndMs: startMs + holdMs, reads: new Map(), guesses: 0 };
+    const end = (): void => {
+      this.#running.delete(run);
+      resolve();
+      this.#previous.set(transaction, {
+        holdMs: holdMs || !run.guesses ? 0 : 2 * (nowMs(connection.env) - startMs) + 10,
+        staleRuns: run.stale ? staleRuns + 1 : 0,
+      });
+      if (run.stale && staleRuns >= STALE_RUNS_MAX)
+        throw wrongCall("get", "outside Node.js, a transaction cannot read a key that it has written: read it first");
+      const reads = [...run.reads.values()];
+      const doubt = run.stale ?? (!holdMs && run.guesses > GUESSES_MAX ? reads[0] : undefined);
+      // No key has this position, so the callback runs again.
+      for (const check of doubt ? [[doubt[0], doubt[1], Number.MAX_SAFE_INTEGER]] : reads) checks.push(check);
+    };
+    this.#running.add(run);
+    return callThen(() => this.#call(run), end);
+  }
+
+  read(name: string, method: string, input: readonly unknown[]): Promise<unknown> | undefined {
+    const caller = this.#caller;
+    if (!caller && (this.#running.size === 0 || !TRACKED_READS.includes(method))) return undefined;
+    return this.#read(caller ? [caller] : [...this.#running], [name, method, ...input], caller);
+  }
+
+  #call(run: Running): unknown {
+    const outer = this.#caller;
+    this.#caller = run;
+    try {
+      return run.callback(run.draft.on);
+    } finally {
+      this.#caller = outer;
+    }
+  }
+
+  async #read(runs: Running[], call: Parameters<typeof readWithCheck>[1], caller?: Running): Promise<unknown> {
+    const [name, method, key] = call;
+    const { connection } = runs[0] as Running;
+    const writers = caller ? [] : runs.filter(({ draft }) => draft.writesTo(name, key, overlapsFor(method)).length);
+    const { value, check } = await readWithCheck(connection, call, caller?.draft);
+    if (!check) return value;
+    for (const run of caller ? [] : runs) {
+      const leftMs = run.holdEndMs - nowMs(connection.env);
+      if (leftMs > 0 && this.#running.has(run)) await within(connection.env, leftMs, undefined, run.ended);
+    }
+    for (const run of runs) {
+      run.reads.set(encode(...check), check);
+      if (!caller) run.guesses++;
+      if (writers.includes(run)) run.stale = check;
+    }
+    return value;
+  }
+}
