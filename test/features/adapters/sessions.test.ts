@@ -2,12 +2,10 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { describe, it } from "node:test";
-import { promisify } from "node:util";
 import express, { type NextFunction, type Request, type Response } from "express";
 import session from "express-session";
 import { type SessionOptions, sessionStore } from "../../../src/adapters/index.ts";
-import { mosaikError } from "../../../src/env/index.ts";
-import { defineMap, type Lifetime } from "../../../src/index.ts";
+import { defineMap } from "../../../src/index.ts";
 import { Pair, type PairNode } from "./pair.ts";
 
 declare module "express-session" {

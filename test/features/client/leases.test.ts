@@ -33,7 +33,7 @@ withClient("a disconnected client gives up its lock before another gets it", asy
 withClient("a suspended client loses its lease, even if its monotonic clock stood still", async (client, shop) => {
   const lease = await client.collection(Doors).acquire("front");
   shop.skewMs = 14_000;
-  equal(await resultOf(client.collection(Stock).set("n", 1, { lease })), false);
+  await rejects(client.collection(Stock).set("n", 1, { lease }), { code: "lease-lost" });
   equal(codeOf(lease.signal.reason), "lease-lost");
   await rejects(shop.connect().collection(Stock).set("n", 1, { lease }), { code: "bad-option" });
 });

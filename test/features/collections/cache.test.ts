@@ -42,15 +42,13 @@ test("a cache evicts the least recently used entry, and an entry that is too lar
   await group.close();
 });
 
-test("a cache prints its entries, clears a prefix, and honours or rejects the options of Redis", async () => {
+test("a cache prints its entries, clears a prefix, and expires an entry", async () => {
   const group = localCollections();
   const cache = group.collection(defineCache<string, number>("c"));
   await cache.set("user:1", 1);
-  await cache.set("code", 2, { EX: 1 } as never);
+  await cache.set("code", 2, { ttlMs: 1_000 });
   await cache.clear({ prefix: "user:" });
   match(inspect(cache), /cache: 'c', size: 1, first: Map\(1\) { 'code' => 2 }/);
-  for (const name of ["NX", "XX"])
-    await rejects(cache.set("code", 3, { [name]: true } as never), new RegExp(`${name}.*not supported by a cache`));
   await group.advance(1_000);
   equal(cache.size, 0);
   await group.close();

@@ -70,11 +70,7 @@ story("a lapsed key returns unless a prefix or a list of keys has deleted it", a
   await s.partition(async () => {
     await s.sim.sleep(leaseMs + 2_000);
     equal(seen.size, 0);
-    await Promise.all([
-      seen.clear({ prefix: "a/" }),
-      seen.deleteMany(["b/1"]),
-      seen.set("b/2", 2, { XX: true } as object),
-    ]);
+    await Promise.all([seen.clear({ prefix: "a/" }), seen.deleteMany(["b/1"])]);
   });
   deepEqual(Object.fromEntries(seen), { "b/2": 1, "b/3": 1 });
 });

@@ -1,4 +1,6 @@
-import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
+import { type CollectionGroup, defineMap, internalsOf } from "../../../src/collections/index.ts";
+import { KIND, putKey } from "../../../src/collections/state/index.ts";
+import { textOfValue } from "../../../src/collections/values.ts";
 import type { NodeDisk } from "../../../src/storage/index.ts";
 import type { NodeOptions, Nodes } from "../../support/groups/nodes.ts";
 
@@ -16,6 +18,12 @@ export async function three(nodes: Nodes): Promise<[CollectionGroup, CollectionG
   const groups = [await join(nodes, "ada"), await join(nodes, "bob"), await join(nodes, "cyd")] as const;
   await Promise.all(groups.map((group) => group.when.online()));
   return [...groups];
+}
+
+/** Sets a key of a map with a `ttlMs` on the group's clock, as a member of 0.12.0 does. */
+export async function setOnGroupClock(group: CollectionGroup, name: string, key: string, ttlMs: number): Promise<void> {
+  const operations = [putKey(KIND.map, name, key, textOfValue(""), { ttlMs })];
+  await internalsOf(group)?.access.write(() => ({ operations, resultOf: () => undefined }), {});
 }
 
 /** How many snapshots of others the member took as its state. */

@@ -3,6 +3,7 @@ import { equal, ok } from "node:assert/strict";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { defineMap, latestRelease } from "../../compat/builds/builds.ts";
 import { scenario } from "../../support/groups/nodes.ts";
+import { setOnGroupClock } from "./members.ts";
 
 const Codes = defineMap<string, string>("codes");
 const release = await latestRelease();
@@ -14,7 +15,7 @@ scenario("a rollback keeps the TTL that was left", async (nodes) => {
   await first.close();
   const network = await nodes.start("ada", { disk });
   const before = network.collections.join("shop", { expect: 1 });
-  await before.collection(Codes).set("reset", "4711", { ttlMs: 60_000 });
+  await setOnGroupClock(before, Codes.name, "reset", 60_000);
   await nodes.sleep(50_000);
   const { position } = before;
   await network.close();

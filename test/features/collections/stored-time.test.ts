@@ -1,9 +1,9 @@
-// The time that passes in an idle group counts toward `ttlMs`, also after a graceful restart and in a backup.
+// The time that passes in an idle group counts on its clock, also after a graceful restart and in a backup.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type CollectionGroup, defineMap } from "../../../src/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { join } from "./members.ts";
+import { join, setOnGroupClock } from "./members.ts";
 
 const Codes = defineMap<string, string>("codes");
 const NAMES = ["ada", "bob", "cyd"];
@@ -18,7 +18,7 @@ async function idleGroup(nodes: Nodes) {
     members.push({ name, disk, group: await join(nodes, name, disk) });
   }
   await Promise.all(members.map(({ group }) => group.when.online()));
-  await members[0]?.group.collection(Codes).set("reset", "4711", { ttlMs: TTL_MS });
+  await setOnGroupClock(members[0]?.group as CollectionGroup, Codes.name, "reset", TTL_MS);
   const setMs = nodes.nowMs();
   await nodes.sleep(IDLE_MS);
   members.sort((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader));

@@ -36,7 +36,7 @@ scenario(
       invalid.map(() => "bad-option"),
     );
     deepEqual(group.position, position);
-    const nulls = { ttlMs: null, lease: null, ifPosition: null };
+    const nulls = { ttlMs: null, lease: null };
     deepEqual(
       await results(["stock", "set", "tea", null, nulls], get, ["ranks", "deleteRange", { from: null, below: 1 }]),
       [true, null, 0],

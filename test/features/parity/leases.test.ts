@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { Rejection } from "../../../src/client/index.ts";
-import { Doors, Jobs, Log, Mode, resultOf, Stock } from "../client/setup.ts";
+import { Doors, Jobs, Log, Mode, Owner, Ranks, resultOf, Stock, Tags } from "../client/setup.ts";
 import { codeOf, Held, summary, times } from "../queues/setup.ts";
 import { parity } from "./kit.ts";
 
@@ -17,8 +17,34 @@ parity("locks are granted in order, and fence writes", async (from, { sleep, wit
   await lease.release();
   deepEqual(await within(500, Promise.all(runs)), [1, 2, 3, 4, 5]);
   ok(Number(await log.at(0)) > lease.token);
-  deepEqual([lease.isHeld, lease.signal.aborted, await resultOf(mode.set("late", { lease }))], [false, false, false]);
-  await rejects(log.push("late", { lease }), { code: "lease-lost" });
+  deepEqual([lease.isHeld, lease.signal.aborted], [false, false]);
+});
+
+parity("every write under a lost lock rejects, even if its position is wrong too", async (from) => {
+  const [stock, mode, ranks] = [from.collection(Stock), from.collection(Mode), from.collection(Ranks)];
+  await stock.set("tea", 1);
+  const lease = await from.collection(Doors).acquire("front");
+  equal(await resultOf(stock.set("tea", 2, { lease, ifPosition: 0 })), false);
+  await lease.release();
+  const writes = [
+    stock.set("tea", 2, { lease }),
+    stock.set("tea", 2, { lease, ifPosition: 0 }),
+    stock.delete("tea", { lease }),
+    stock.touch("tea", { lease, ttlMs: 1 }),
+    stock.increment("tea", 1, { lease }),
+    mode.set("late", { lease }),
+    mode.delete({ lease }),
+    from.collection(Owner).set("ada", { lease }),
+    from.collection(Tags).add("late", { lease }),
+    from.collection(Log).push("late", { lease }),
+    from.collection(Log).splice(0, 0, ["late"], { lease }),
+    ranks.set({ key: "ada", value: "", priority: 1 }, { lease }),
+    ranks.update("ada", { priority: 2 }, { lease }),
+    ranks.increment("ada", 1, { lease, value: "" }),
+    ranks.delete("ada", { lease }),
+  ];
+  await Promise.all(writes.map((write) => rejects(write, { code: "lease-lost", outcome: "not-applied" })));
+  equal(await stock.get("tea"), 1);
 });
 
 parity("the ways in which an attempt ends", async (from, { group, soon, within }) => {

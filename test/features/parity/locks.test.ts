@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineLocks } from "../../../src/index.ts";
-import { Doors, Jobs, resultOf, Stock } from "../client/setup.ts";
+import { Doors, Jobs, Stock } from "../client/setup.ts";
 import { codeOf, summary } from "../queues/setup.ts";
 import { parity } from "./kit.ts";
 
@@ -45,14 +45,10 @@ parity("a bad call takes no lock", async (from, { group }) => {
   deepEqual(group.collection(Doors).holders("front"), []);
 });
 
-parity("a released lease fences every kind of write, and does not end a job", async (from, { group, soon }) => {
+parity("a released lease fences updates and transactions, and does not end a job", async (from, { group, soon }) => {
   const [stock, jobs, codes] = [from.collection(Stock), from.collection(Jobs), [] as string[]];
   const lease = await from.collection(Doors).acquire("front");
   await lease.release();
-  deepEqual(
-    [await resultOf(stock.set("n", 1, { lease })), await resultOf(stock.increment("n", 1, { lease }))],
-    [false, Number.NaN],
-  );
   await rejects(
     stock.update("n", () => 1, { lease }),
     { code: "lease-lost" },

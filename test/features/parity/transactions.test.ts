@@ -30,7 +30,12 @@ function onNode(title: string, play: Parameters<typeof parity>[1]): void {
   parity(title, play, [Lengths], openNodeClient);
 }
 
-onNode("five buyers that read with a plain call get one item", async (from, stage) => {
+function everywhere(title: string, play: Parameters<typeof parity>[1]): void {
+  onNode(title, play);
+  parity(`${title}, also outside Node`, play);
+}
+
+everywhere("five buyers that read with a plain call get one item", async (from, stage) => {
   const [stock, tags, mode] = [from.collection(Stock), from.collection(Tags), from.collection(Mode)];
   const [owner, ranks, jobs] = [from.collection(Owner), from.collection(Ranks), from.collection(Jobs)];
   await Promise.all([stock.set("get", 1), stock.set("entry", 1), tags.add("left"), mode.set("open")]);
@@ -56,6 +61,28 @@ onNode("five buyers that read with a plain call get one item", async (from, stag
     );
     equal((await Promise.all(buyers)).filter(Boolean).length, 1, way);
   }
+});
+
+everywhere("a later read counts too, even if its key is not written", async (from, stage) => {
+  const [stock, log] = [from.collection(Stock), from.collection(Log)];
+  await Promise.all([stock.set("ada", 1), stock.set("bob", 1)]);
+  const leave = (name: string, other: string) =>
+    transaction(from, stage, function* (on) {
+      yield stock.get(name);
+      if ((yield stock.get(other)) === 0) return;
+      on(stock).set(name, 0);
+      on(log).push(name);
+    });
+  await Promise.all([leave("ada", "bob"), leave("bob", "ada")]);
+  equal(await read(log.length), 1);
+});
+
+everywhere("a client rejects a read of many keys, which it cannot check", async (from, stage) => {
+  const stock = from.collection(Stock);
+  const counted = transaction(from, stage, function* () {
+    return `${yield stage.subject === "client" ? stock.size() : stock.size}`;
+  });
+  equal(await outcomeOf(counted), stage.subject === "client" ? "bad-option" : "0");
 });
 
 onNode("a transaction reads its own writes, as the group will store them", async (from, stage) => {

@@ -1,5 +1,5 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { defineCell, defineMap, defineQueue, defineService, defineStream } from "../../../../src/index.ts";
+import { defineMap, defineQueue, defineService, defineStream } from "../../../../src/index.ts";
 import { Counter, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 
 /** The compiler accepts this for any options, as it does when an application passes one object to several calls. */
@@ -102,37 +102,15 @@ scenario(
 );
 
 scenario(
-  "the warning about an option of Redis names the option to use, if the method has it",
-  async (nodes) => {
-    const stock = (await nodes.start("ada")).collections.join("shop", { expect: 1 }).collection(Stock);
-    await stock.set("tea", 1, { EX: "soon", NX: "yes" } as object);
-    await stock.delete("tea", { EX: 60 } as object);
-    deepEqual(
-      nodes.log.map(({ message }) => message).filter((message) => /ignores the option/.test(message)),
-      [
-        "`set` ignores the option `EX`: use `ttlMs`",
-        "`set` ignores the option `NX`: use `ifPosition`",
-        "`delete` ignores the option `EX`: remove it, or check its spelling",
-      ],
-    );
-  },
-  [1],
-);
-
-scenario(
-  "collections log an unknown option under their own method, and not the options that they pass on to the group",
+  "a collection group logs an unknown option, but not the options that its collections pass on",
   async (nodes) => {
     const shop = (await nodes.start("ada")).collections.join("shop", { expect: 1 });
     await shop.when.online();
-    const [stock, motto] = [shop.collection(Stock), shop.collection(defineCell<string>("motto"))];
+    const stock = shop.collection(Stock);
     const worker = shop.collection(defineQueue<number>("mail")).work(() => {});
-    await motto.set("tea");
     await stock.set("tea", 1, { ttlMs: 60_000, ifPosition: 0, signal: new AbortController().signal });
     deepEqual(takeWarnings(nodes), []);
     await expectOneWarningEach(nodes, {
-      set: () => stock.set("tea", 2, { ...ODD, signal: new AbortController().signal }),
-      sync: () => shop.sync(ODD),
-      value: () => motto.value(ODD),
       "worker.close": () => worker.close(ODD),
       "group.when.matches": () => shop.when.matches(() => true, ODD),
       "group.when.online": () => shop.when.online(ODD),
