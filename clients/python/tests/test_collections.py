@@ -29,6 +29,18 @@ class Collections(ServerTest):
         self.assertTrue(stock.touch("tea", 0.05))
         until(lambda: "tea" not in stock)
 
+    def test_none_as_a_position_is_an_error(self) -> None:
+        missing: Any = None
+        motd = self.shop.cell("motd")
+        for write in (
+            lambda: self.stock.set("tea", 1, if_position=missing),
+            lambda: self.stock.delete("tea", if_position=missing),
+            lambda: motd.set("open", if_position=missing),
+            lambda: motd.delete(if_position=missing),
+        ):
+            self.assertRaisesRegex(MosaikError, "pass 0", write)
+        self.assertEqual([self.stock.set("tea", 1, if_position=0) for _ in range(2)], [True, False])
+
     def test_items_reads_all_pages(self) -> None:
         def fill(transaction: Transaction) -> None:
             for _ in range(400):

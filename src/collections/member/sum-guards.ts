@@ -73,11 +73,6 @@ export class SumGuards {
     this.#options = options;
   }
 
-  /** No guarded attempt is in flight. */
-  get isEmpty(): boolean {
-    return this.#predictions.size === 0;
-  }
-
   /**
    * Guards an attempt that is about to be sent. Undefined if it needs no guard, or the group cannot check one yet.
    *

@@ -13,6 +13,7 @@ import {
 } from "../../env/index.ts";
 import { OPERATION_TYPES } from "../state/index.ts";
 import { ReadyWrites, type RoomChecks } from "./ready-writes.ts";
+import { isCheckedAdd } from "./sum-guards.ts";
 import { encodedBytesMax } from "./write-helpers.ts";
 import {
   CallIndex,
@@ -54,6 +55,8 @@ interface Call extends OrderedCall {
   readonly request: OrderedRequest;
   /** The call was computed from reads, so any attempt may have to be repeated. */
   readonly canConflict: boolean;
+  /** It has increments that the group may send back: see `SumGuards`. */
+  readonly isGuarded: boolean;
   /** The size of its command, if it was admitted to wait. */
   bytes: number;
   /** What it counts toward the limit. */
@@ -83,6 +86,7 @@ interface Call extends OrderedCall {
  * line then stops the later writes to its keys that are already in flight, and this class stops the rest:
  * - A call waits for the earlier overlapping calls that are unsent or were rejected, and for those that are certain to
  *   make it conflict.
+ * - A call waits for the earlier guarded increments in flight, unless it is guarded too and so depends on their sums.
  * - A retry waits for the later overlapping calls that are in flight, and fails if one of them was applied.
  *
  * A plain write that is sent immediately costs nothing here. It is tracked only once some call has to be retried: see
@@ -96,6 +100,8 @@ export class WaitingWrites {
   readonly #sent = new CallIndex<Call>("footprint");
   /** The calls in flight that change what they have read. */
   readonly #changing = new CallIndex<Call>("claims");
+  /** The guarded calls in flight. */
+  readonly #guarded = new CallIndex<Call>("claims");
   readonly #ready: ReadyWrites<Call>;
   #bytes = 0;
   #isScheduled = false;
@@ -128,12 +134,13 @@ export class WaitingWrites {
   admit(number: number, request: OrderedRequest, isHeld: boolean): boolean {
     const lacksRoom = isHeld || this.lacksRoom;
     const mayConflict = canConflict(request);
-    if ((!lacksRoom && !mayConflict && this.isEmpty) || isUrgent(request)) return false;
+    const isGuarded = request.operations.some(isCheckedAdd);
+    if ((!lacksRoom && !mayConflict && !isGuarded && this.isEmpty) || isUrgent(request)) return false;
     const isFull = this.#bytes >= LIMITS.waitingWritesBytesMax;
     if (lacksRoom && isFull) throw notApplied(FULL, request);
     const keys = keysOf(request);
-    if (!lacksRoom && this.#earlierBlocker({ number, keys }) === undefined) {
-      if (mayConflict) this.#markSent(this.#track(number, request, keys));
+    if (!lacksRoom && this.#earlierBlocker({ number, keys, isGuarded }) === undefined) {
+      if (mayConflict || isGuarded) this.#markSent(this.#track(number, request, keys));
       return false;
     }
     if (isFull) throw notApplied(FULL, request);
@@ -268,7 +275,7 @@ export class WaitingWrites {
     const calls = [...this.#calls.values()].filter(
       ({ number, request }) => number > heldAfter && !request.remoteRequest,
     );
-    const isFinal = ({ isSent, canConflict }: Call): boolean => isSent && !canConflict && !isContended;
+    const isFinal = (call: Call): boolean => call.isSent && !call.canConflict && !call.isGuarded && !isContended;
     return calls.every(isFinal) ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }
 
@@ -280,7 +287,7 @@ export class WaitingWrites {
     this.#isFlushing = true;
     this.#schedule();
     const calls = [...this.#calls.values()];
-    if (calls.every(({ isSent }) => isSent)) return undefined;
+    if (calls.every(({ isSent, isGuarded }) => isSent && !isGuarded)) return undefined;
     return this.#whenEnded(calls, SHUTDOWN.release.writesMs).then(() => this.close());
   }
 
@@ -301,6 +308,7 @@ export class WaitingWrites {
       request,
       keys,
       canConflict: canConflict(request),
+      isGuarded: request.operations.some(isCheckedAdd),
       bytes: 0,
       countedBytes: 0,
       isSent: false,
@@ -319,6 +327,7 @@ export class WaitingWrites {
   #markSent(call: Call): void {
     call.isSent = true;
     this.#sent.add(call);
+    if (call.isGuarded) this.#guarded.add(call);
     if (call.canConflict && call.request.operations.length > 0) this.#changing.add(call);
     if (call.canConflict && call.wasRejected) this.#blocking.add(call);
     else {
@@ -330,6 +339,7 @@ export class WaitingWrites {
   #markAnswered(call: Call): void {
     call.isSent = false;
     this.#sent.delete(call);
+    if (call.isGuarded) this.#guarded.delete(call);
     this.#changing.delete(call);
   }
 
@@ -339,8 +349,12 @@ export class WaitingWrites {
     this.#schedule();
   }
 
-  #earlierBlocker({ number, keys }: OrderedCall): Call | undefined {
-    return this.#blocking.lastBefore(keys.footprint, number) ?? this.#changing.lastBefore(keys.reads, number);
+  #earlierBlocker({ number, keys, isGuarded }: OrderedCall & Pick<Call, "isGuarded">): Call | undefined {
+    return (
+      this.#blocking.lastBefore(keys.footprint, number) ??
+      this.#changing.lastBefore(keys.reads, number) ??
+      (isGuarded ? undefined : this.#guarded.lastBefore(keys.footprint, number))
+    );
   }
 
   /** Attempts run the application's functions, so they must not start while the member notifies its listeners. */

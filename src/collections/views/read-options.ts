@@ -13,5 +13,3 @@ export function checkReadOptions(method: string, options: unknown): void {
   for (const name of Object.keys(options))
     throw badOption(name, `is not supported by \`${method}\`: ${name === "consistency" ? USE_SYNC : "remove it"}`);
 }
-
-export const logReadOptions = (_: unknown, method: string, options: unknown): void => checkReadOptions(method, options);

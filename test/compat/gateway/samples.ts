@@ -109,7 +109,7 @@ export const CALLS: readonly (readonly unknown[])[] = [
   ["hidden", "get", "a"],
   ["map", "scan", { limit: 1 }],
   ["set", "scan"],
-  ["map", "set", "user:1", 1, { NX: true, EX: 60 }],
+  ["map", "set", "user:1", 1, { ifPosition: 0, ttlMs: 60_000 }],
   ["map", "clear", { prefix: "user:" }],
   ["map", "deleteMany", ["user:1", "absent"]],
   ["set", "deleteMany", ["absent"]],

@@ -6,6 +6,7 @@ import { createCache } from "cache-manager";
 import { Keyv } from "keyv";
 import { keyvStore } from "../../../src/adapters/index.ts";
 import { defineMap, Network } from "../../../src/index.ts";
+import { setOnGroupClock } from "../collections/members.ts";
 import { Pair } from "./pair.ts";
 
 describe("keyv", () => {
@@ -76,7 +77,7 @@ describe("keyv", () => {
     equal(await new Keyv({ store: keyvStore(pair.first.group) }).set("ada", 1), true);
     // Versions before 0.3.0 wrote a TTL in group time, which stands still without a leader.
     const expired = JSON.stringify({ value: 1, expires: Date.now() - 1 });
-    await pair.first.group.collection(defineMap("keyv/keyv")).set("keyv:expired", expired, { ttlMs: 600_000 });
+    await setOnGroupClock(pair.first.group, "keyv/keyv", "keyv:expired", 600_000, expired);
     await pair.second.network.close();
     await pair.first.group.when.offline();
     equal(await cache.get("ada"), 1);

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { mock } from "node:test";
 import { codeOf, Held, LEASE, soon, summary, times } from "../queues/setup.ts";
-import { Doors, delivered, fromProxy, frozen, Jobs, refused, replyLost, resultOf, Stock, withClient } from "./setup.ts";
+import { Doors, delivered, fromProxy, frozen, Jobs, refused, replyLost, Stock, withClient } from "./setup.ts";
 
 withClient("the shortest leases survive a frozen gateway, and `close` waits for the job", async (client, shop) => {
   const [jobs, held] = [client.collection(Jobs), new Held<string, unknown>()];

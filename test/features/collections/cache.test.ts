@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { keyvStore } from "../../../src/adapters/index.ts";
-import { type CollectionGroup, defineCache, defineMap } from "../../../src/collections/index.ts";
+import { type CollectionGroup, defineCache } from "../../../src/collections/index.ts";
 import { SeededRandom } from "../../../src/env/index.ts";
 import { localCollections } from "../../../src/testing/index.ts";
 
@@ -113,7 +113,7 @@ test("a caller that follows a delete never gets the result from before it, and a
   const stop = new AbortController();
   let later: Promise<string> | undefined;
   const first = await cache.getOrCompute("k", async () => {
-    await group.collection(defineMap("c")).delete("k");
+    await group.collection(defineCache("c")).delete("k");
     later = cache.getOrCompute("k", () => "new");
     const aborted = cache.getOrCompute("k", () => "never", { signal: stop.signal });
     stop.abort(new Error("too slow"));

@@ -110,8 +110,7 @@ scenario(
     );
     equal((await bob.states.set("o", "taken over", { lease: next })).result, true);
     nodes.heal();
-    const { result } = await nodes.within(20_000, ada.states.set("o", "late", { lease: held }));
-    equal(result, false);
+    await rejects(nodes.within(20_000, ada.states.set("o", "late", { lease: held })), { code: "lease-lost" });
     equal(bob.states.get("o"), "taken over");
     await next.release();
   },

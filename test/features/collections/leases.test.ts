@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../../src/collections/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { snapshotsOf, three } from "./members.ts";
@@ -86,18 +86,6 @@ scenario(
     nodes.slownessUs = 0;
   },
 );
-
-scenario("sync and outcomeOf log an unknown option once", async (nodes) => {
-  const group = await alone(nodes);
-  const options = { timeoutMs: 1_000, retries: 3 };
-  await Promise.all([group.sync(options), group.sync(options)]);
-  await rejects(group.outcomeOf("no receipt" as never, options));
-  const logged = nodes.log.filter(({ fields }) => "option" in fields).map(({ fields }) => fields);
-  deepEqual(
-    logged.map(({ method, option }) => `${method} ${option}`),
-    ["sync retries", "outcomeOf retries"],
-  );
-});
 
 /** More keys of the maximum length than fit in one command. */
 const LONG_KEYS = Array.from({ length: 1_100 }, (_, at) => `${at}`.padEnd(1_024, "x"));

@@ -21,8 +21,14 @@ export async function three(nodes: Nodes): Promise<[CollectionGroup, CollectionG
 }
 
 /** Sets a key of a map with a `ttlMs` on the group's clock, as a member of 0.12.0 does. */
-export async function setOnGroupClock(group: CollectionGroup, name: string, key: string, ttlMs: number): Promise<void> {
-  const operations = [putKey(KIND.map, name, key, textOfValue(""), { ttlMs })];
+export async function setOnGroupClock(
+  group: CollectionGroup,
+  name: string,
+  key: string,
+  ttlMs: number,
+  value = "",
+): Promise<void> {
+  const operations = [putKey(KIND.map, name, key, textOfValue(value), { ttlMs })];
   await internalsOf(group)?.access.write(() => ({ operations, resultOf: () => undefined }), {});
 }
 

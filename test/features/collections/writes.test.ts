@@ -78,7 +78,7 @@ scenario("the error for a wrong argument names the fix", async (nodes) => {
   await rejects(map.set("a", Promise.resolve(1) as never), { message: /`await` missing\?\); the write was to/ });
 });
 
-scenario("an option works, is rejected, or is logged once", async (nodes) => {
+scenario("an option works or is rejected", async (nodes) => {
   const group = await alone(nodes);
   const [map, list] = [group.collection(Counts), group.collection(Jobs)];
   await rejects(list.push(1, { ttlMs: 1_000 } as never), { code: "bad-option", message: /ttlMs.*push/ });
@@ -87,12 +87,6 @@ scenario("an option works, is rejected, or is logged once", async (nodes) => {
   await rejects(
     map.update("a", () => 1, { ifPosition: 7 }),
     { code: "condition-failed" },
-  );
-  for (const value of [1, 2]) await map.set("a", value, { ttlMs: 1_000, colour: "red" } as never);
-  group.collection(defineSet("set", { capacity: 3 } as never));
-  deepEqual(
-    nodes.log.flatMap(({ fields }) => fields["option"] ?? []),
-    ["colour", "capacity"],
   );
   // Members cannot decode a lease this long, so it is shortened.
   ok((await group.collection(Locks).tryAcquire("a", { leaseMs: 2 ** 50 }))?.isHeld);

@@ -164,7 +164,7 @@ scenario("a session's lock shares order and tokens with members, and only its co
   deepEqual([...new Set(repeated)], [token, false]);
   ok((await next).token > token);
   deepEqual(await bob.numbered(2, ["orders", "set", "a", 1, { lease }], ["items", "push", "a", { lease }]), [
-    false,
+    "lease-lost",
     "lease-lost",
   ]);
 });

@@ -159,6 +159,7 @@ function precondition(chance: FuzzRandom): Precondition {
     { type: "whole", ...place },
     { type: "key", key: key(chance), ...place },
     { type: "lease", key: key(chance), number: chance.number(), ...place },
+    { type: "number", collection: place.collection, key: key(chance), value: chance.number() },
   ]);
 }
 

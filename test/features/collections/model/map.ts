@@ -8,7 +8,6 @@ import {
   LIFETIME,
   mutate,
   PREFIX,
-  SCHEMA,
   smallValue,
   sourceOf,
   VALUE_OPTIONS,
@@ -53,8 +52,7 @@ function increment(model: Model, key: Key, by = 1): unknown {
   if (model.given["codec"] || Number.isNaN(by)) model.reject("bad-option");
   if (typeof now !== "number") return model.reject("bad-option");
   if (Math.abs(now + by) > Number.MAX_SAFE_INTEGER) model.reject("bad-option");
-  // The guide: the sum is not checked if the schema rejects the current value, which a different definition may have written.
-  const sum = SCHEMA.isValid(now) ? model.value(now + by) : now + by;
+  const sum = model.value(now + by);
   model.put(key, sum, old === undefined ? model.lifetime : old.lifetime);
   return now + by;
 }

@@ -20,18 +20,8 @@ function optionErrors(options: Given): string[] {
   return [...(isBad ? ["bad-option"] : []), ...(options["signal"] === "aborted" ? ["aborted"] : [])];
 }
 
-/** The options that a call ignores with a warning, because rejecting them would break programs written for 0.2.0. */
-export function ignoredBy(call: Call): string[] {
-  const removes = ["delete", "clear"].includes(String(call.name)) && call.kind !== "definePriorityQueue";
-  return Object.keys(call.options).filter((name) => removes && name in LIFETIME);
-}
-
-const withoutIgnored = (call: Call): Given =>
-  Object.fromEntries(Object.entries(call.options).filter(([name]) => !ignoredBy(call).includes(name)));
-
 /** Tries a call on a copy of the model. `unmet` has the errors of conditions that do not hold. */
-function attempt(before: Model, given: Call, position: number) {
-  const call = { ...given, options: withoutIgnored(given) };
+function attempt(before: Model, call: Call, position: number) {
   const { type, options: declared, implied, expect } = methodOf(call);
   const model = before.fork(position, { ...call.definition, ...call.options });
   const result = expect(model, call.args);
@@ -43,12 +33,8 @@ function attempt(before: Model, given: Call, position: number) {
   const hasLifetime = model.items.some((item) => item.lifetime && !before.items.includes(item));
   if (foreign.some((name) => name in LIFETIME) && !hasLifetime) model.reject("bad-option");
   const conditions = [call.options["ifPosition"], implied?.["ifPosition"]];
-  const unmet = [
-    ...(conditions.some((at) => typeof at === "number" && at !== positionFor(before, call))
-      ? ["condition-failed"]
-      : []),
-    ...(call.options["lease"] === "released" ? ["lease-lost"] : []),
-  ];
+  const isMoved = conditions.some((at) => typeof at === "number" && at !== positionFor(before, call));
+  const unmet = call.options["lease"] === "released" ? ["lease-lost"] : isMoved ? ["condition-failed"] : [];
   return { model, result, unmet, mayReject: foreign.length > 0 };
 }
 
@@ -58,7 +44,8 @@ function predictCall(models: Models, call: Call, actual: Outcome, position: numb
   if (mayReject && isDeepStrictEqual(actual, { error: "bad-option" })) return actual;
   const resolved = (result: unknown): Outcome => (isWrite(call) ? { result, position } : { result });
   const failures: Outcome[] = model.errors.map((error) => ({ error }));
-  failures.push(...unmet.map((error) => ("otherwise" in method ? resolved(method.otherwise) : { error })));
+  for (const error of unmet)
+    failures.push(error === "condition-failed" && "otherwise" in method ? resolved(method.otherwise) : { error });
   if (failures.length > 0) return oneOf(failures, actual);
   models[call.kind] = model;
   return resolved(method.type === "watch" ? eventsOf(call.kind, model, result as Item[]) : result);

@@ -4,20 +4,11 @@ import { inspect, isDeepStrictEqual } from "node:util";
 import type * as collections from "../../../../src/collections/index.ts";
 import { MosaikError, type Subscription } from "../../../../src/env/index.ts";
 import * as builds from "../../../compat/builds/builds.ts";
-import { type LogLine, Nodes } from "../../../support/groups/nodes.ts";
+import { Nodes } from "../../../support/groups/nodes.ts";
 import { AHEAD_MS, CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
 import type { Caller } from "./kind.ts";
 import { type Given, Model } from "./model.ts";
-import {
-  comparable,
-  comparableReads,
-  eventsOf,
-  ignoredBy,
-  type Models,
-  type Outcome,
-  positionFor,
-  predict,
-} from "./predict.ts";
+import { comparable, comparableReads, eventsOf, type Models, type Outcome, positionFor, predict } from "./predict.ts";
 import {
   type Action,
   type Call,
@@ -291,11 +282,6 @@ class Run {
       // Applications pass no options to most writes. `touch` requires them.
       const isBare = isWrite(call) && call.name !== "touch" && Object.keys(options).length === 0;
       const result = member.apply(view, Object.keys(declared).length > 0 && !isBare ? [...input, options] : input);
-      for (const option of ignoredBy(call)) {
-        const warns = ({ fields }: LogLine) =>
-          fields["option"] === option && String(fields["method"]).endsWith(String(call.name));
-        ok(this.nodes.log.some(warns), `\`${option}\` was ignored silently`);
-      }
       mutate(input);
       for (const name of Object.keys(options)) options[name] = "mutated";
       return result;

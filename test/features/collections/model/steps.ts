@@ -2,7 +2,7 @@
 import type * as collections from "../../../../src/collections/index.ts";
 import fc from "../../../support/property.ts";
 import { cell, once } from "./cell.ts";
-import { LEASED, SHORT_MS, weighted } from "./inputs.ts";
+import { LEASED, LIFETIME, SHORT_MS, weighted } from "./inputs.ts";
 import type { Choices, ChoicesFor, Kind, Method } from "./kind.ts";
 import { list } from "./list.ts";
 import { locks } from "./locks.ts";
@@ -61,12 +61,20 @@ export function isUnreleased({ kind, name }: Target, options: readonly string[])
   return methods.includes(String(name)) || newOptions.some((option) => options.includes(option));
 }
 
+/** Whether 0.12.0 ignores an option of this call, resolves it under a lost lease, or may store a forbidden sum. */
+function hasChanged({ name, options, definition }: Call): boolean {
+  if (options["lease"] === "released" || (name === "increment" && "schema" in definition)) return true;
+  return (name === "delete" || name === "clear") && Object.keys(options).some((option) => option in LIFETIME);
+}
+
 /** The same program without the steps that need a newer version. */
 export function releasedSteps(steps: readonly Step[]): Step[] {
   const actionsOf = (step: Step): readonly Action[] =>
     typeof step === "string" ? [] : "burst" in step ? step.burst : "retried" in step ? step.retried : step;
   const callsOf = (step: Step) => actionsOf(step).flatMap((action) => ("calls" in action ? action.calls : [action]));
-  return steps.filter((step) => !callsOf(step).some((call) => isUnreleased(call, Object.keys(call.options))));
+  return steps.filter(
+    (step) => !callsOf(step).some((call) => hasChanged(call) || isUnreleased(call, Object.keys(call.options))),
+  );
 }
 
 /** Plain JavaScript can pass any write the options of its siblings. */

@@ -13,8 +13,8 @@ const Fleeting = defineMap<string, unknown>("fleeting bursts");
 
 const KEYS_PER_MAP = 3;
 const SHORT_MS = 50;
-/** These outlast every run. */
-const LONG_MS = [3_600_000, 36_000_000] as const;
+/** These outlast every run, and every jump of a wall clock. */
+const LONG_MS = [36_000_000, 360_000_000] as const;
 /** A string's header grows at 32 and at 256 bytes. */
 const TEXT_LENGTHS = [0, 0, 31, 32, 255, 256];
 
@@ -123,7 +123,8 @@ function drawWrites(client: Client, slots: readonly Slot[]): readonly Write[] {
   const count = random.chance(1, 40) ? random.between(100, 300) : random.between(2, 16);
   const writes: Write[] = [];
   while (writes.length < count) {
-    const map = random.pick([...MAPS, ...MAPS, Fleeting]);
+    // A clock that is ahead would make an entry outlive the run.
+    const map = random.pick(client.home.node.machine.wallOffsetMs > 0 ? MAPS : [...MAPS, ...MAPS, Fleeting]);
     const type = map === Fleeting ? "set" : random.pick(["set", "set", "increment", "increment", "delete"] as const);
     const ttlMs = map === Fleeting ? SHORT_MS : random.pick([undefined, undefined, ...LONG_MS]);
     const fleeting = { map, key: `${random.below(4)}`, entry: undefined, isKnown: false };

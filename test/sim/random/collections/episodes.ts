@@ -146,7 +146,7 @@ const fullGroup: CollectionsEpisode = async (scene) => {
       simulation.faults.count("full-group");
     }
     for (let touched = 0; touched < Math.min(key, TOUCHES); touched++) {
-      const result = await client.call("touch", (options) => ballast.touch(touched, { ...options, ttlMs: 3_600_000 }));
+      const result = await client.call("touch", (options) => ballast.touch(touched, { ...options, ttlMs: 36_000_000 }));
       if (result.type !== "ok" && MosaikError.is(result.error, "group-full"))
         throw new RunViolation("full-group", `touch failed on ${node.name}: ${result.error}`);
     }

@@ -51,8 +51,10 @@ export class LockUsage implements Usage {
         await pause(home, random.between(HOLD_MS.from, HOLD_MS.to));
         if (!isAlive(home)) return;
         if (key === SHARED_KEY) continue;
-        await client.call("set", (options) =>
-          home.group.collection(Guarded).set(key, lease.token, { ...options, lease }),
+        await client.call(
+          "set",
+          (options) => home.group.collection(Guarded).set(key, lease.token, { ...options, lease }),
+          (error) => MosaikError.is(error, "lease-lost"),
         );
       }
     });

@@ -1,3 +1,6 @@
+import { internalsOf } from "../../../../src/collections/index.ts";
+import { KIND, type Operation, putKey, touchKey } from "../../../../src/collections/state/index.ts";
+import { textOfValue } from "../../../../src/collections/values.ts";
 import type { ReplicatedMap, Written } from "../../../../src/index.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { defineMap } from "../../../compat/builds/builds.ts";
@@ -27,7 +30,7 @@ const ROUNDING_MS = 2;
 const FASTEST = 1 + DRIFT_PPM_MAX / 1_000_000;
 
 /**
- * Entries with a lifetime, each written by one client. None may expire before the group's time has come, whichever member leads and whatever a member's clock says.
+ * Entries with a lifetime on the group's clock, each written by one client. None may expire before the group's time has come, whichever member leads and whatever a member's clock says.
  * The time of each position is taken from the log. Nor may an entry end early in real time, beyond what clock drift explains.
  */
 export class SessionUsage implements Usage {
@@ -94,13 +97,21 @@ export class SessionUsage implements Usage {
     const key = `${client.unique()}`;
     const ttlMs = client.random.pick(TTL_MS);
     this.#keys.set(client, key);
-    await this.#live(client, key, ttlMs, (options) => mapOf(client.home).set(key, 0, { ...options, ttlMs }));
+    await this.#live(
+      client,
+      key,
+      ttlMs,
+      (options) =>
+        send(client.home, putKey(KIND.map, Sessions.name, key, textOfValue(0), { ttlMs }), options) ??
+        mapOf(client.home).set(key, 0, { ...options, ttlMs }),
+    );
   }
 
   async #touch(client: Client, key: string): Promise<void> {
     const ttlMs = client.random.pick(TTL_MS);
     const touched = await this.#live(client, key, ttlMs, (options) => {
-      return mapOf(client.home).touch(key, { ...options, ttlMs });
+      const touch = touchKey(KIND.map, Sessions.name, key, { ttlMs });
+      return send(client.home, touch, options) ?? mapOf(client.home).touch(key, { ...options, ttlMs });
     });
     if (touched.type === "ok" && !touched.value.result) this.#forget(client, key);
   }
@@ -151,6 +162,11 @@ export class SessionUsage implements Usage {
     this.#ends.delete(key);
     this.#keys.delete(client);
   }
+}
+
+/** Writes a lifetime on the group's clock. Undefined for a member of 0.12.0, whose `ttlMs` is one. */
+function send({ group }: Home, operation: Operation, options: { readonly timeoutMs: number }): Written | undefined {
+  return internalsOf(group)?.access.write(() => ({ operations: [operation], resultOf: Boolean }), options);
 }
 
 function mapOf({ group }: Home): ReplicatedMap<string, number> {
