@@ -1,4 +1,4 @@
-/** Runs the guide's recipe for migrations that mosaik rejects. The `sqlite3` shell must be installed. */
+/** Runs the reference's recipe for migrations that mosaik rejects. The `sqlite3` shell must be installed. */
 import { deepEqual, equal } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -23,8 +23,8 @@ const HISTORY = [
 test("a history with double-quoted strings and `writable_schema` is imported, and later migrations run", async () => {
   mkdirSync(join(folder, "migrations"));
   for (const [at, sql] of HISTORY.entries()) writeFileSync(join(folder, "migrations", `${at}.sql`), sql);
-  const guide = readFileSync(join(ROOT, "docs/guides/sqlite.md"), "utf8");
-  const recipe = /### Migrations that mosaik rejects.*?```sh\n(.*?)```/s.exec(guide)?.[1];
+  const guide = readFileSync(join(ROOT, "docs/reference/databases.md"), "utf8");
+  const recipe = /## Migrations that mosaik rejects.*?```sh\n(.*?)```/s.exec(guide)?.[1];
   const dataDir = join(folder, "data");
   mkdirSync(dataDir);
   // The shell only records the arguments of `mosaik`, which then runs in this process.
