@@ -5,10 +5,12 @@ import type { RaftDriver } from "../driver/raft-driver.ts";
 import { peerOf } from "../log/member-id.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import { observersOf } from "../peers/observer-peers.ts";
-import type { Placement } from "../placement/leader-spread-rule.ts";
-import type { LeaderSpreader, Spreadable } from "../placement/leader-spreader.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { LeaderDuties } from "./leader-duties.ts";
+import type { ChosenLeader } from "./chosen-leader.ts";
+import type { Placement } from "./leader-spread-rule.ts";
+import type { LeaderSpreader, Spreadable } from "./leader-spreader.ts";
+import type { LeadershipTransfer } from "./leadership-transfer.ts";
+import type { VoterDistances } from "./voter-distances.ts";
 
 /**
  * A group moves only once all its voters have been connected to each other for this long, so that a crash loop or a
@@ -28,7 +30,12 @@ export interface SpreadNode {
   readonly leader: PeerId | undefined;
   readonly voters: readonly MemberId[];
   readonly driver: RaftDriver;
-  readonly duties: LeaderDuties;
+  readonly duties: {
+    readonly isServing: boolean;
+    readonly chosen: ChosenLeader;
+    readonly distances: VoterDistances;
+    readonly transfer: LeadershipTransfer;
+  };
   readonly replica: Replica;
 }
 
