@@ -1,8 +1,8 @@
 import { LIMITS, type ProblemCode } from "../../env/index.ts";
 import type { MemberId, Term } from "../../raft/index.ts";
 import type { MemberContext } from "../context/member-context.ts";
-import type { EventLoopWatch } from "../driver/event-loop-watch.ts";
 import type { MemberPart, MemberView } from "../raft-node/member-view.ts";
+import type { EventLoopWatch } from "./event-loop-watch.ts";
 
 type Context = Pick<MemberContext, "env" | "logger" | "name" | "timing" | "problems">;
 
