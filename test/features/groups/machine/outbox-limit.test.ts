@@ -43,6 +43,7 @@ const Orders = defineMachine("orders", {
     set(_, ids: readonly string[], context: ApplyContext) {
       for (const id of ids) setTimer(context, id, context.timeMs + 100);
     },
+    setNow: (_, id: string, context: ApplyContext) => setTimer(context, id, context.timeMs),
     pay: (_, __: null, context: ApplyContext) => emit(context, Payments, VALUE),
     mail: (_, __: null, context: ApplyContext) => emit(context, Mails, VALUE),
     remind: timerOf(Mails),
@@ -79,7 +80,7 @@ async function fill(orders: Orders): Promise<number> {
 
 async function expectOthersOnTime(nodes: Nodes, orders: Orders, label = ""): Promise<void> {
   const ids = [`expire/${label}`, `renew/${label}`];
-  await orders.executeMany([{ pay: null }, { set: ids }]);
+  await doesNotReject(orders.executeMany([{ pay: null }, { set: ids }]));
   await nodes.sleep(300);
   deepEqual((await firedOn(orders, "")).filter((id) => ids.includes(id)).sort(), ids);
 }
@@ -89,7 +90,7 @@ scenario("a full queue stops only the commands and timers that emit to it", asyn
   await orders.execute({ remind: "by hand" });
   equal(await fill(orders), 99);
   await rejects(orders.executeMany([{ pay: null }, { mail: null }]), FULL);
-  await orders.execute({ set: ["remind/0"] });
+  await doesNotReject(orders.execute({ set: ["remind/0"] }));
   await expectOthersOnTime(nodes, orders);
   await expectProblem(nodes, "ada", "timers-late", /"remind\/0".* late, because its command emits to queue `mails`/);
   equal(await dropMessages(orders, Mails), 100);
@@ -141,6 +142,27 @@ scenario("the timers of each command keep their order behind a slow queue, and c
   await nodes.sleep(30_000);
   deepEqual(await firedOn(orders, "remind"), reminders);
   await worker.close();
+});
+
+scenario("a timer that comes due when there is room again follows those that have waited", async (nodes) => {
+  const { orders } = await start(nodes);
+  const ids = [...idsOf("remind", 50), ...idsOf("remind/silent", 1_000)];
+  await orders.execute({ set: ids });
+  await nodes.sleep(1_000);
+  await dropMessages(orders, Mails);
+  await orders.execute({ setNow: "remind/last" });
+  await nodes.sleep(1_000);
+  deepEqual(await firedOn(orders, "remind"), [...ids, "remind/last"]);
+});
+
+scenario("a rebuild from a snapshot lets no timer fire for a full queue", async (nodes) => {
+  const { orders } = await start(nodes);
+  await orders.execute({ set: idsOf("remind", 100) });
+  await nodes.sleep(1_000);
+  await orders.compact();
+  await rejects(orders.execute({ expire: "bug" }), { code: "command-failed" });
+  await expectOthersOnTime(nodes, orders);
+  equal((await firedOn(orders, "remind")).length, 50);
 });
 
 scenario("timers that wait are not looked at again", async (nodes) => {
