@@ -309,6 +309,11 @@ export const METRICS = {
   ),
 
   streamConsumers: gauge("stream_consumers", "stream", "Consumers that this node's producer serves."),
+  streamBlocked: gauge(
+    "stream_blocked_seconds",
+    "stream",
+    "How long this node's producer has waited for a consumer that reads nothing, or 0.",
+  ),
   streamValuesSent: counter("stream_values_sent_total", "stream", "Values sent, once for each consumer."),
   streamSentBytes: counter("stream_sent_bytes_total", "stream", "Bytes of values sent, once for each consumer."),
   streamValuesMissed: counter(

@@ -8,6 +8,7 @@ import { type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
 import { type ConsumerHello, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
+import { ReaderStall } from "./stream-stalls.ts";
 import type { Channel } from "./types.ts";
 
 /** Stands for a value that the codec could not decode. */
@@ -52,6 +53,8 @@ export class LocalConsumer {
    */
   #waitingSinceMs: number;
   #hasWarned = false;
+  readonly #stall = new ReaderStall();
+  #invalidCount = 0;
   #hasWarnedOfMismatch = false;
   /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
   #refused = 0;
@@ -127,6 +130,20 @@ export class LocalConsumer {
       queued: this.inbox.size,
       producers: this.#dialer.inspect(),
     };
+  }
+
+  /**
+   * Called once per second.
+   *
+   * @returns whether the application has stopped getting values
+   */
+  checkStall(): boolean {
+    const { readCount, isFilled } = this.inbox;
+    if (this.#stall.check(readCount, this.#invalidCount, isFilled) && isFilled) {
+      for (const { decoder, link } of this.#dialer.dials.values())
+        if (decoder.hasFrame) link?.send(STREAM_FRAME.reading, new Uint8Array(0));
+    }
+    return this.#stall.isStalled;
   }
 
   /** Drops unread values and closes all links, within `LIMITS.closeTimeoutMs`. */
@@ -281,6 +298,7 @@ export class LocalConsumer {
     } finally {
       counters.itemsReceived += decoder.items - before.items;
       counters.itemsInvalid += decoder.invalid - before.invalid;
+      this.#invalidCount += decoder.invalid - before.invalid;
     }
     if (decoder.hasFrame || this.#isThrottled) link?.pause();
   }

@@ -41,6 +41,7 @@ export {
 export { encodeAccept, encodeHelloPayload, OUR_SECTIONS, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 export { StreamRegistry, type StreamsOptions } from "./registry.ts";
 export { SendQueue } from "./send-queue.ts";
+export { ReaderStall } from "./stream-stalls.ts";
 export type {
   Channel,
   Consumer,

@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter, DecodeError, type HelloSections, type ValueForm
 /** The protocol of the link between a consumer and a producer. The consumer dials. */
 export const STREAM_PROTOCOL = "mosaik/stream/1";
 
-/** The kinds of frames. Only producers send frames. */
+/** The kinds of frames. Consumers send only `reading`. */
 export const STREAM_FRAME = {
   /**
    * Admits the consumer. It names the substream and the next sequence there. It is the first frame, and is sent once.
@@ -22,6 +22,11 @@ export const STREAM_FRAME = {
    * the link instead.
    */
   skippable: 128,
+  /**
+   * Since 0.13.0. A consumer that has paused its link is still reading earlier values. The producer could not tell,
+   * because the link buffers many. Empty, and sent at most once per second.
+   */
+  reading: 128,
 } as const;
 
 /** Sections in the hello of a link, from both ends. Since 0.2.0. */

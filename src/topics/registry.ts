@@ -72,9 +72,10 @@ export class TopicRegistry implements Topics {
 
   #start(id: UniqueId, runtime: StreamRuntime, require: AdmissionRule, settings: object): OpenTopic {
     this.#options.directory.advertiseStream(id);
-    const { context, detach } = this.#options.streams.attach(STREAM_PREFIX + runtime.name, (role) =>
-      topic.channels(role),
-    );
+    const { context, detach } = this.#options.streams.attach(STREAM_PREFIX + runtime.name, {
+      channels: (role) => topic.channels(role),
+      checkStall: () => topic.checkStall(),
+    });
     const topic: LocalTopic = new LocalTopic({ context, id, runtime, require });
     const open: OpenTopic = { topic, settings, handles: new Set(), users: 0, detach };
     this.#open.set(id, open);

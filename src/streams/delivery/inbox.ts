@@ -26,6 +26,8 @@ export class Inbox {
   #isFilled = false;
   #isEnded = false;
   readonly #readers = new Set<Reader>();
+  /** The values that the application has read. */
+  readCount = 0;
 
   /** @param onRoom - called when the inbox was full and is half empty again */
   constructor(maxQueued: number, onRoom: () => void) {
@@ -40,6 +42,11 @@ export class Inbox {
     return this.size < this.#maxQueued && this.#bytes < LIMITS.streamQueuedBytesMax;
   }
 
+  /** True from when it is full until it is half empty. */
+  get isFilled(): boolean {
+    return this.#isFilled;
+  }
+
   /** The number of unread values from one producer. */
   countOf(from: PeerId): number {
     let count = 0;
@@ -51,6 +58,7 @@ export class Inbox {
     if (this.#isEnded) return;
     for (const reader of this.#readers) {
       this.#readers.delete(reader);
+      this.readCount++;
       return reader.resolve(arrival.message);
     }
     this.#arrivals.push(arrival);
@@ -64,6 +72,7 @@ export class Inbox {
     if (arrival === undefined) return undefined;
     this.#arrivals[this.#head++] = undefined as unknown as Arrival;
     this.#bytes -= arrival.bytes;
+    this.readCount++;
     if (this.#head === this.#arrivals.length || this.#head > 4 * this.#maxQueued) {
       this.#arrivals = this.#arrivals.slice(this.#head);
       this.#head = 0;
