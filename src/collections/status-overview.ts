@@ -32,7 +32,7 @@ export interface CollectionsOverview {
   readonly waiting: number;
   /** The total number of job queues. Both fields are missing if there are none. */
   readonly queueCount?: number;
-  /** The queues that lack a worker or stand still, then those with the most jobs. */
+  /** The queues that lack a worker or are stalled, then those with the most jobs. */
   readonly queues?: readonly QueueOverview[];
   /** Both are missing unless this member has a gateway. */
   readonly gateway?: GatewayNumbers;
@@ -48,7 +48,7 @@ export interface CollectionNumbers {
 }
 
 export interface QueueOverview extends QueueNumbers {
-  /** Only while the queue stands still. `job` is the oldest running one, with its id shortened if it is long. */
+  /** Only while the queue is stalled. `job` is the oldest running one, with its id shortened if it is long. */
   readonly stall?: { readonly lengthMs: number; readonly job: RunningAttempt | undefined };
 }
 

@@ -1,10 +1,11 @@
-import { DEPLOY_QUIET_MS, type ProblemReporter } from "../../env/index.ts";
+import { DEPLOY_QUIET_MS, type ProblemReporter, utcText } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { CollectionsState } from "../state/index.ts";
 import { backlogBytesLeft, type QueueCollection } from "../state/queue/index.ts";
 import type { AbandonedSchedules } from "./abandoned-schedules.ts";
 import type { AttemptMonitor } from "./attempt-monitor.ts";
 import type { QueueStalls } from "./queue-stalls.ts";
+import type { SkippingSchedules } from "./skipping-schedules.ts";
 import type { StoppedSchedule } from "./task-host.ts";
 
 export const QUEUE_PROBLEMS = [
@@ -26,7 +27,7 @@ const FULL = { from: 0.8, until: 0.7 } as const;
 const FAILED = { from: 1 / 3, until: 1 / 4 } as const;
 /** Failed jobs that use less than this share of the limit are not reported, because deleting them would hardly help. */
 const FAILED_SHARE_MIN = 1 / 32;
-/** The most workers or schedules that a message names. */
+/** The most workers that a message names. */
 const NAMED_MAX = 3;
 /** The most problems of one code in one group, so that they leave room for the node's others. */
 const REPORTED_MAX = 16;
@@ -39,6 +40,7 @@ export interface QueueProblemsOptions {
   readonly limits: ReadonlyMap<string, number>;
   readonly stoppedSchedules: ReadonlyMap<string, StoppedSchedule>;
   readonly abandonedSchedules: AbandonedSchedules;
+  readonly skippingSchedules: SkippingSchedules;
   readonly attempts: AttemptMonitor;
   readonly stalls: QueueStalls;
 }
@@ -175,7 +177,26 @@ export class QueueProblems {
     return messages;
   }
 
-  #stoppedSchedules({ queues }: CollectionsState): Map<string, string> {
+  #stoppedSchedules(state: CollectionsState): Map<string, string> {
+    return new Map([...this.#skippingSchedules(state), ...this.#thrownSchedules(state)]);
+  }
+
+  #skippingSchedules(state: CollectionsState): Map<string, string> {
+    const { group, skippingSchedules } = this.#options;
+    const messages = new Map<string, string>();
+    for (const [queue, schedules] of skippingSchedules.check(state)) {
+      const ids = schedules.map(({ id }) => id).sort();
+      const until = utcText(Math.min(...schedules.map(({ untilMs }) => untilMs)));
+      const named = `${ids.length === 1 ? "schedule" : "schedules"} ${ids.map((id) => `\`${id}\``).join(", ")}`;
+      const text = `no jobs are added until ${until} for the ${named} in queue \`${queue}\` of group \`${group}\`, because a clock was ahead`;
+      const remove = `mosaik jobs unschedule ${[`${group}/${queue}`, ...ids].map(shellWord).join(" ")}`;
+      const fix = `once all clocks are right, run \`${remove}\`, and restart the nodes that call \`schedule\``;
+      messages.set(queue, `${text}: ${fix}. The times that ran early then run again`);
+    }
+    return messages;
+  }
+
+  #thrownSchedules({ queues }: CollectionsState): Map<string, string> {
     const messages = new Map<string, string>();
     for (const { task, id } of this.#options.stoppedSchedules.values()) {
       if (messages.has(task.queue) || queues.get(task.queue)?.mark(false, id) === undefined) continue;
