@@ -13,7 +13,12 @@ import { summarizeLostGroups } from "./summarize-lost-groups.ts";
 import { type RotationSummary, summarizeRotation } from "./summarize-secret-rotation.ts";
 import { type ServiceSummary, summarizeServices } from "./summarize-services.ts";
 import { type StreamSummary, summarizeStreams } from "./summarize-streams.ts";
-import { type CallsSummary, type InstabilitySummary, summarizeSymptoms } from "./summarize-symptoms.ts";
+import {
+  type CallsSummary,
+  type InstabilitySummary,
+  missedBackupNotes,
+  summarizeSymptoms,
+} from "./summarize-symptoms.ts";
 import { summarizeVersion, type VersionSummary } from "./summarize-version.ts";
 import { aheadMs, type ReceivedReport, type Survey, type Unasked } from "./survey.ts";
 
@@ -204,6 +209,7 @@ export function clusterStatusOf(survey: Survey, only?: { readonly id: string; re
   const { problems, notes } = sortOut(all.filter(isDistinct), groups, names);
   const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
   notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
+  notes.push(...groups.flatMap(({ name }, at) => missedBackupNotes(name, views[at]?.[1] ?? [])));
   notes.push(...lostGroups.partitioned.flatMap(({ id, from }) => partitionNote(id, from.map(names.of), groups)));
   const isDown = groups.some(({ takesWrites }) => !takesWrites);
   const verdict = isDown ? "down" : problems.some(({ level }) => level !== "advisory") ? "degraded" : "well";

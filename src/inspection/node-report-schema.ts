@@ -57,7 +57,7 @@ export const queueReport = object({
   oldestWaitingMs: optional(number),
   /** The items of followed lists that are not yet jobs. Undefined if it follows none. */
   lag: optional(number),
-  /** Only while the queue stands still, and only in a node's report. */
+  /** Only while the queue is stalled, and only in a node's report. */
   stall: optional(
     object({
       lengthMs: number,
@@ -83,7 +83,7 @@ const collectionsReport = object({
   waiting: number,
   /** Both are undefined if the group has no job queues. */
   queueCount: optional(number),
-  /** Some of the `queueCount` queues: those that lack a worker or stand still, then those with the most jobs. */
+  /** Some of the `queueCount` queues: those that lack a worker or are stalled, then those with the most jobs. */
   queues: optional(list(queueReport)),
   /**
    * Both are undefined unless this member has a gateway. The first has its own totals, and the second is the group's.
@@ -163,6 +163,8 @@ const groupReport = object({
   /** Each is undefined if there is nothing to report. */
   calls: optional(callsReport),
   instability: optional(instabilityReport),
+  /** `ageMs` counts from the last backup that this process served, or else from the first request of a continuous one. */
+  backup: optional(object({ ageMs: number, intervalMs: optional(number) })),
   /** Only on the leader: committed log entries that the slowest reachable voter has not acknowledged yet. */
   lag: optional(number),
   /** Undefined if the group runs a custom state machine. */

@@ -1,4 +1,4 @@
-import type { GroupReport } from "./node-report-schema.ts";
+import type { GroupReport, NodeReport } from "./node-report-schema.ts";
 
 /** The calls that ended in the last minute. */
 export interface CallsSummary {
@@ -69,6 +69,22 @@ function summarizeInstability(
     losses: reports.flatMap(({ node, losses }) => losses.map((loss) => ({ node, ...loss }))).sort(mostFrequentFirst),
     reconnections: [...links.values()].sort(mostFrequentFirst),
   };
+}
+
+/** As in the alert `MosaikBackupsMissed`. */
+const BACKUPS_MISSED = { intervals: 10, msMin: 120_000 } as const;
+
+/** A note if a group's continuous backup has stopped. No node can report that, because any member may serve the next one. */
+export function missedBackupNotes(
+  group: string,
+  views: readonly { readonly by: Pick<NodeReport, "upMs">; readonly view: Pick<GroupReport, "backup"> }[],
+): readonly string[] {
+  const intervalMs = Math.max(0, ...views.map(({ view }) => view.backup?.intervalMs ?? 0));
+  // A member forgets its backups when it restarts.
+  const ageMs = Math.min(...views.map(({ by, view }) => view.backup?.ageMs ?? by.upMs));
+  if (intervalMs === 0 || ageMs <= Math.max(BACKUPS_MISSED.intervals * intervalMs, BACKUPS_MISSED.msMin)) return [];
+  const text = `no member that answered has served a continuous backup of group \`${group}\` for ${Math.floor(ageMs / 60_000)} min`;
+  return [`${text}: check that \`mosaik backup --every\` is running, and read its log`];
 }
 
 type Counted = { readonly count: number };

@@ -30,6 +30,8 @@ export class MemberStats {
   backupConflictMs: number | undefined;
   /** The interval that `mosaik backup --every` last reported to this member. */
   backupIntervalMs: number | undefined;
+  /** When a continuous backup first reached this process, by the wall clock. */
+  backupsStartedMs: number | undefined;
   readonly #nowUs: () => number;
   /**
    * The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks.

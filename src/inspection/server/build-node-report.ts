@@ -149,6 +149,7 @@ export function reportGroup(joined: JoinedMember, node: ReportedNode, access: Gr
     perSecond: history.perSecond(id, member),
     calls: reportCalls(member),
     instability: reportInstability(member),
+    backup: reportBackup(member, node.clock),
     lag: lagOf(member),
     collections: reportCollections(id, node),
     database: reportDatabase(member),
@@ -164,6 +165,12 @@ function reportCalls({ stats }: JoinedMember["member"]): CallsReport | undefined
   const { count, slowestMs, failures } = stats.outcomes.recent;
   if (count === 0) return undefined;
   return { count, slowestMs: Math.ceil(slowestMs), failures: [...failures].map(([code, count]) => ({ code, count })) };
+}
+
+function reportBackup({ stats }: JoinedMember["member"], clock: Clock): GroupReport["backup"] {
+  const sinceMs = Math.max(stats.lastBackupMs ?? 0, stats.backupsStartedMs ?? 0);
+  if (sinceMs === 0) return undefined;
+  return { ageMs: Math.max(0, Math.floor(clock.wallMs() - sinceMs)), intervalMs: stats.backupIntervalMs };
 }
 
 function reportInstability({ health }: JoinedMember["member"]): InstabilityReport | undefined {

@@ -2,6 +2,8 @@
 
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { test } from "node:test";
+import { groupInternalsOf, type JoinedMember } from "../../../src/groups/index.ts";
+import { completeBackup, readRevision } from "../../../src/operate/backup.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../support/groups/problem-kit.ts";
 import { simulate } from "../../support/simulate.ts";
@@ -164,6 +166,27 @@ scenario("a member in a crash loop is not a link that keeps dropping", async (no
   }
   deepEqual(loggedSymptoms(nodes), []);
 });
+
+scenario(
+  "a continuous backup that has stopped is a note, unlike one that has moved to a different member",
+  async (nodes) => {
+    const { ada, bob } = await startShop(nodes);
+    const status = statusCommand(nodes);
+    const backUp = async ({ network: { clock }, orders }: Member) => {
+      const joined = groupInternalsOf(orders) as unknown as JoinedMember;
+      const collections = { positionBeforeRenewals: () => 0 } as never;
+      await readRevision({ collections, clock }, joined, 10_000, new AbortController().signal);
+      completeBackup({ clock }, joined);
+    };
+    await backUp(ada);
+    await keepCalling(nodes, 130_000, () => backUp(bob), 10_000);
+    deepEqual((await status()).json.notes, []);
+    await nodes.sleep(120_000);
+    const { json, text } = await status();
+    equal(json.verdict, "well");
+    match(text, /^· no member .* continuous backup of group `orders` for 2 min/m);
+  },
+);
 
 scenario("a hidden group shows its symptoms only to its members", async (nodes) => {
   const { ada, bob, cyd } = await startShop(nodes, { groupSecret: GROUP_SECRET });
