@@ -718,7 +718,7 @@ tests:
           - exp_labels: { network: shop, group: orders, queue: reports, severity: warning }
             exp_annotations:
               summary: "A schedule in queue reports of orders has stopped"
-              description: "Its `next` threw. Find the error in the log, fix it, and call `schedule` again."
+              description: "Its `next` threw, or a clock was ahead. `mosaik status` names the schedule and the fix."
       - { eval_time: 8m, alertname: MosaikScheduleStopped, exp_alerts: [] }
       - eval_time: 6m
         alertname: MosaikScheduleAbandoned
@@ -916,6 +916,21 @@ tests:
               description: "Its calls fail with `no-server`. Start a process that calls `serve` for it, or check `require` on both sides."
       - { eval_time: 5m, alertname: MosaikServiceFailing, exp_alerts: [] }
       - { eval_time: 5m, alertname: MosaikServiceHasNoServer, exp_alerts: [] }
+
+  - name: a stalled consumer
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="consumer-stalled",level="advisory"}'
+        values: "1x4"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikConsumerStalled, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikConsumerStalled
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a reports a consumer that reads nothing"
+              description: "Values are lost, or the producer waits. `mosaik status` names the stream or topic, and the consumer's node."
 
   - name: a producer without a consumer
     interval: 1m

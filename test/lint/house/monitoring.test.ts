@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { dashboard, dashboardText } from "../../../observability/grafana.mjs";
 import { PROBLEM_KINDS } from "../../../src/env/problem-kinds.ts";
+import { clusterStatusOf } from "../../../src/inspection/index.ts";
 import { METRICS } from "../../../src/metrics/index.ts";
 import { checkGenerated } from "../../support/generated.ts";
 import { ROOT } from "../../support/root.ts";
@@ -33,6 +34,26 @@ function findingsIn(query: string): readonly string[] {
   });
 }
 
+const COMMENTS = [...read("src/env/problem-kinds.ts").matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\n {2}"?([\w-]+)"?: \{/gs)];
+
+/** The alerts that the entry of a problem names. */
+function alertsOf(code: string): readonly string[] {
+  const comment = COMMENTS.find((entry) => entry[2] === code)?.[1] ?? "";
+  return [...comment.matchAll(/@alert (\w+)/g)].map(([, name = ""]) => name);
+}
+
+function isCritical(alert: string): boolean {
+  return new RegExp(`- alert: ${alert}\\n.*?severity: (\\w+)`, "s").exec(read(RULES))?.[1] === "critical";
+}
+
+/** The verdict for a node that has no group, and reports this problem. */
+function verdictWith(code: string): string {
+  const problems = [{ code, key: "0".repeat(64), message: "", sinceMs: 0 }];
+  const report = { id: "1".repeat(64), name: "ada", atMs: 0, receivedMs: 0, problems };
+  const reports = [{ ...report, addresses: [], groups: [], peers: [], events: [] }];
+  return clusterStatusOf({ atMs: 0, reports, unasked: [], leftOut: 0 } as never).verdict;
+}
+
 describe("alerts and dashboard", () => {
   it("use exported metrics alone", () => {
     const rules = [...read(RULES).matchAll(/^ +expr: (.*(?:\n {10}.*)*)/gm)].map(([, query = ""]) => query);
@@ -54,14 +75,32 @@ describe("alerts and dashboard", () => {
   it("cover each problem that is not advisory, by its own alert or else by MosaikProblem", () => {
     const rules = read(RULES);
     const selectors = [...rules.matchAll(/mosaik_problems\{level="(\w+)"(?:, code!~"([^"]*)")?\}/g)];
-    const entries = read("src/env/problem-kinds.ts").matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\n {2}"?([\w-]+)"?: \{/gs);
-    const comments = new Map([...entries].map(([, comment = "", code]) => [code, comment]));
     for (const [code, { severity }] of Object.entries(PROBLEM_KINDS)) {
-      const named = [...(comments.get(code) ?? "").matchAll(/@alert (\w+)/g)].map(([, name]) => name);
+      const named = alertsOf(code);
       for (const name of named) ok(rules.includes(`- alert: ${name}\n`), `${code} names the missing alert ${name}`);
       const needsGeneral = severity !== "advisory" && named.every((name) => name === "MosaikProblem");
       const hasGeneral = selectors.some(([, level, own = ""]) => level === severity && !own.split("|").includes(code));
       equal(hasGeneral, needsGeneral, `MosaikProblem must ${needsGeneral ? "cover" : "leave out"} ${code}`);
+    }
+  });
+
+  // test/system/tools/paging.tools.ts evaluates the rules for these outages.
+  it("page for each problem that makes the verdict `down`, or reports a group that is down", () => {
+    const down = Object.keys(PROBLEM_KINDS).filter((code) => verdictWith(code) === "down");
+    ok(down.includes("group-lost"));
+    for (const code of [...down, "no-quorum", "no-candidate", "storage-full", "storage-stuck"])
+      ok(alertsOf(code).some(isCritical), `${code} has no critical alert`);
+  });
+
+  it("let only a critical alert that is firing suppress another", () => {
+    const rules = read(RULES).split("- alert: ").slice(1);
+    const exceptions = rules
+      .filter((rule) => rule.includes("severity: critical"))
+      .flatMap((rule) => [...rule.matchAll(/\bunless\b.*/g)].map(([text]) => text));
+    ok(exceptions.length > 0);
+    for (const text of exceptions) {
+      const names = /ALERTS\{alertname=~?"([\w|]+)", alertstate="firing"\}$/.exec(text)?.[1]?.split("|");
+      ok(names?.every(isCritical), text);
     }
   });
 

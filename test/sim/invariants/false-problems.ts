@@ -30,11 +30,12 @@ const STALLS: readonly FaultKind[] = [
 const DEATHS: readonly FaultKind[] = ["crash", "power-loss", "io-crash"];
 
 /** Whether the faults so far go beyond a deploy and a single failover, and could cause this symptom. */
-function isExcused(code: ProblemCode, { faults }: Simulation): boolean {
+function isExcused(code: ProblemCode, { faults, nodes }: Simulation): boolean {
   const countOf = (kinds: readonly FaultKind[]): number => kinds.reduce((sum, kind) => sum + faults.get(kind), 0);
   if (code === "link-dropping") return countOf(LINK_FAULTS) > 0;
   const isUnstable = countOf(STALLS) > 0 || countOf(DEATHS) > 1;
-  if (code === "leader-changing") return isUnstable;
+  if (code === "schedule-stopped") return nodes.some(({ machine }) => machine.wallJumps > 0);
+  if (code === "leader-changing" || code === "leader-work-failing" || code === "consumer-stalled") return isUnstable;
   return code === "calls-failing" && (isUnstable || countOf(["throw", "saturation"]) > 0);
 }
 

@@ -8,6 +8,8 @@ export const SYMPTOMS: readonly ProblemCode[] = [
   "queue-stalled",
   "queue-failing",
   "leader-work-failing",
+  "consumer-stalled",
+  "schedule-stopped",
 ];
 
 /** The problems that load, restarts and failovers must not cause. The random runs and the service soak check this. */

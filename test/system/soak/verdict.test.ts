@@ -113,7 +113,14 @@ test("a problem that no restart explains fails the run, even if only one sample 
 });
 
 test("a symptom fails the run", () => {
-  for (const code of ["calls-failing", "leader-changing", "link-dropping", "queue-stalled"]) {
+  for (const code of [
+    "calls-failing",
+    "leader-changing",
+    "link-dropping",
+    "queue-stalled",
+    "leader-work-failing",
+    "consumer-stalled",
+  ]) {
     const problems = problemsOf(() => ({ problemCodes: [code] }), "member-1");
     deepEqual(problems, [`member-1 reported \`${code}\`: see its log`]);
   }

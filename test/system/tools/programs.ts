@@ -23,6 +23,7 @@ export const TOOLS: readonly Tool[] = [
   { name: "openssl", tests: "test/system/tools/chains-openssl.tools.ts", find: findOpenssl },
   { name: "go", tests: "test/system/tools/chains-go.tools.ts", find: findGo },
   { name: "promtool", tests: "test/system/tools/promtool.tools.ts", find: findPromtool },
+  { name: "promtool", tests: "test/system/tools/paging.tools.ts", find: findPromtool },
   { name: "promtool", tests: "test/system/tools/service-monitor.tools.ts", find: findPromtool },
   {
     name: "prometheus",

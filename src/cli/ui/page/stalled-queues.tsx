@@ -2,7 +2,7 @@ import { lengthOf, queuesOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import { Section } from "./parts.tsx";
 
-/** The queues that stand still, each with its oldest running job. */
+/** The stalled queues, each with its oldest running job. */
 export function StalledQueues({ groups }: DashboardData) {
   const stalls = queuesOf(groups).queues.flatMap(({ name, stall }) => (stall ? [{ name, ...stall }] : []));
   if (stalls.length === 0) return null;

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { once } from "node:events";
 import { Counter, type Counters, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 
@@ -42,58 +41,52 @@ scenario("with `onError`, the work resumes after an outage, on one node", async 
   await Promise.all([...calls, ...groups.map((group) => group.close())]);
 });
 
-scenario(
-  "work that keeps failing on each leader in turn is reported by those nodes, for five minutes",
-  async (nodes) => {
-    const groups = await nodes.online(NAMES);
-    const failedOn = new Set<string>();
-    let isDown = true;
-    for (const [at, group] of groups.entries()) {
-      const work = async ({ signal }: { signal: AbortSignal }) => {
-        await nodes.sleep(12_000);
-        if (isDown) throw OUTAGE;
-        if (!signal.aborted) await once(signal, "abort");
-      };
-      void group.whileLeader(work, { onError: () => failedOn.add(NAMES[at] as string) });
-    }
-    await nodes.sleep(30_000);
-    deepEqual(
-      NAMES.flatMap((name) => nodes.network(name).status().problems),
-      [],
-    );
-    await nodes.sleep(60_000);
-    isDown = false;
-    ok(failedOn.size > 1);
-    for (const name of failedOn) {
-      const { ready, problems } = nodes.network(name).status();
-      deepEqual([ready, problems.map(({ code }) => code)], [true, ["leader-work-failing"]]);
-      await expectProblem(
-        nodes,
-        name,
-        "leader-work-failing",
-        /^(?!.*hunter2).*`counter` has kept failing on this node/,
-      );
-    }
-    for (const name of failedOn) await expectResolved(nodes, name, "leader-work-failing", 301_000);
-  },
-);
-
-scenario("a short outage of the work is not reported, and a longer one ends when the work returns", async (nodes) => {
-  const [group] = (await nodes.online(["ada"])) as [Counters];
-  const failFor = (ms: number): void => {
-    const endMs = nodes.nowMs() + ms;
-    void group.whileLeader(() => (nodes.nowMs() < endMs ? fail() : Promise.resolve()), { onError: () => {} });
-  };
-  failFor(20_000);
-  await nodes.sleep(60_000);
+scenario("work that keeps failing on each leader in turn is reported by those nodes", async (nodes) => {
+  const groups = await nodes.online(NAMES);
+  const failedOn = new Set<string>();
+  for (const [at, group] of groups.entries()) {
+    const work = () => nodes.sleep(12_000).then(fail);
+    void group.whileLeader(work, { onError: () => failedOn.add(NAMES[at] as string) });
+  }
+  await nodes.sleep(30_000);
   deepEqual(
-    nodes.log.filter(({ level }) => level === "warn"),
+    NAMES.flatMap((name) => nodes.network(name).status().problems),
     [],
   );
-  failFor(40_000);
-  await expectProblem(nodes, "ada", "leader-work-failing", /`onError`/);
-  await expectResolved(nodes, "ada", "leader-work-failing", 31_000);
+  await nodes.sleep(60_000);
+  ok(failedOn.size > 1);
+  for (const name of failedOn) {
+    const { ready, problems } = nodes.network(name).status();
+    deepEqual([ready, problems.map(({ code }) => code)], [true, ["leader-work-failing"]]);
+    await expectProblem(nodes, name, "leader-work-failing", /^(?!.*hunter2).*`counter` has kept failing on this node/);
+  }
 });
+
+scenario(
+  "a short outage of the work is not reported, and a longer one ends when it returns or stops",
+  async (nodes) => {
+    const [group] = (await nodes.online(["ada"])) as [Counters];
+    const failFor = (ms: number): void => {
+      const endMs = nodes.nowMs() + ms;
+      void group.whileLeader(() => (nodes.nowMs() < endMs ? fail() : Promise.resolve()), { onError: () => {} });
+    };
+    failFor(20_000);
+    await nodes.sleep(60_000);
+    deepEqual(
+      nodes.log.filter(({ level }) => level === "warn"),
+      [],
+    );
+    failFor(40_000);
+    await expectProblem(nodes, "ada", "leader-work-failing", /`onError`/);
+    await expectResolved(nodes, "ada", "leader-work-failing", 31_000);
+    const stop = new AbortController();
+    const stopped = group.whileLeader(fail, { onError: () => {}, signal: stop.signal });
+    await expectProblem(nodes, "ada", "leader-work-failing", /`onError`/);
+    stop.abort();
+    await rejects(stopped);
+    await expectResolved(nodes, "ada", "leader-work-failing", 301_000);
+  },
+);
 
 scenario("the pause doubles from 1 to 30 seconds, and starts over after a long run", async (nodes) => {
   const [group] = (await nodes.online(["ada"])) as [Counters];
