@@ -49,6 +49,28 @@ it("keeps an optional field that ends up in a private one", () => {
   deepEqual(sent(schema, { page: "2" }), { page: "2" });
 });
 
+it("keeps an optional field whose effect on the output cannot be compared", () => {
+  let runs = 0;
+  const transforms: ((input: { text?: string | undefined }) => unknown)[] = [
+    ({ text }) => ({ salted: text && `${++runs}${text}` }),
+    ({ text = "" }) => ({ expiresAt: new Date(++runs + 1_000 * text.length) }),
+    ({ text }) => ({ matches: (other: string) => other === text }),
+    ({ text = "" }) => ({ query: new URLSearchParams({ text }) }),
+  ];
+  for (const transform of transforms) {
+    const schema = z.object({ text: z.string().optional() }).transform(transform);
+    deepEqual(sent(schema, { text: "a", hash: "x" }), { text: "a" }, String(transform));
+  }
+});
+
+it("omits a nested field although a transform reads an outer one of that name", () => {
+  const schema = z
+    .object({ email: z.string(), friends: z.array(Named) })
+    .transform(({ email, friends }) => ({ contact: email, friends }));
+  const value = { email: "own", friends: [{ name: "ada", email: "private" }] };
+  deepEqual(sent(schema, value), { email: "own", friends: [{ name: "ada" }] });
+});
+
 it("validates a value once more after it has learned what a schema needs, and never once for each key", () => {
   let runs = 0;
   const rows = Named.transform(({ name }) => ({ label: name })).refine(() => ++runs);

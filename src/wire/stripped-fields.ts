@@ -4,9 +4,20 @@ import { kindOf } from "./value-kinds.ts";
 
 /** A value with more names than this uses them as data, and trying each one would take quadratic time. */
 const NAMES_MAX = 256;
-/** The names that a schema has needed although its output lacks them, as when a transform renames a field. */
+/**
+ * The fields that a schema has needed although its output lacks them, as when a transform renames one. Each is listed
+ * by its depth and its name.
+ */
 const NEEDED = new WeakMap<object, ReadonlySet<string>>();
 const NONE: ReadonlySet<string> = new Set();
+/** A schema that declares a field rejects this as its value, and a schema that strips the field does not. */
+const INVALID = Symbol("invalid");
+
+interface Omission {
+  readonly keeps: (field: string) => boolean;
+  /** Sets the other fields to `INVALID` instead of removing them. */
+  readonly invalidates?: boolean;
+}
 
 /**
  * Removes the fields that a schema strips from its input, at any depth. The result is still an input, because the
@@ -17,41 +28,47 @@ const NONE: ReadonlySet<string> = new Set();
  */
 export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value: T, output: unknown): T {
   if (schema === undefined) return value;
-  const keeping = (names: ReadonlySet<string>): T => omitMissing(value, output, (name) => names.has(name)) as T;
+  const keeping = (fields: ReadonlySet<string>, invalidates = false): T =>
+    omitMissing(value, output, { keeps: (field) => fields.has(field), invalidates }) as T;
   const known = NEEDED.get(schema) ?? NONE;
   const kept = keeping(known);
   if (Object.is(kept, value)) return value;
-  const givesOutput = (candidate: T): boolean => {
+  const areEnough = (fields: ReadonlySet<string>, candidate = keeping(fields)): boolean => {
     const checked = tryValidate(schema, candidate);
     if (!checked.ok) return false;
-    if (isDeepStrictEqual(checked.value, output)) return true;
-    const again = tryValidate(schema, value);
-    return again.ok && agreesWhereStable(checked.value, output, again.value);
+    if (isDeepStrictEqual(checked.value, output)) {
+      if (!hasInstance(output)) return true;
+    } else {
+      const again = tryValidate(schema, value);
+      if (!again.ok || !agreesWhereStable(checked.value, output, again.value)) return false;
+    }
+    // A field may affect a part that cannot be compared, such as a salted hash, so those that the schema declares stay.
+    return tryValidate(schema, keeping(fields, true)).ok;
   };
-  if (givesOutput(kept)) return kept;
+  if (areEnough(known, kept)) return kept;
 
   const needed = new Set<string>();
-  omitMissing(value, output, (name) => needed.add(name).has(name));
+  omitMissing(value, output, { keeps: (field) => needed.add(field).has(field) });
   if (needed.size > NAMES_MAX) return value;
-  for (const name of [...needed]) {
-    needed.delete(name);
-    if (!givesOutput(keeping(needed))) needed.add(name);
+  for (const field of [...needed]) {
+    needed.delete(field);
+    if (!areEnough(needed)) needed.add(field);
   }
   NEEDED.set(schema, known.size > NAMES_MAX ? needed : new Set([...known, ...needed]));
   return keeping(needed);
 }
 
 /** Omits the fields that `output` lacks at the same place, unless `keeps` returns true. Copies only what changes. */
-function omitMissing(given: unknown, output: unknown, keeps: (name: string) => boolean): unknown {
+function omitMissing(given: unknown, output: unknown, omission: Omission, depth = 0): unknown {
   if (typeof given !== "object" || given === null || given === output) return given;
   if (hidesContent(output)) return given;
   const kind = kindOf(given);
-  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, Object(output), keeps);
+  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, Object(output), omission, depth);
   if (kind !== "array" && kind !== "map" && kind !== "set") return given;
   const items = itemsOf(given);
   const outputs = kindOf(Object(output)) === kind ? itemsOf(output as object) : [];
   const isAligned = items.length === outputs.length;
-  const kept = items.map((item, at) => omitMissing(item, isAligned ? outputs[at] : undefined, keeps));
+  const kept = items.map((item, at) => omitMissing(item, isAligned ? outputs[at] : undefined, omission, depth + 1));
   if (kept.every((item, at) => Object.is(item, items[at]))) return given;
   if (kind === "map") return new Map(kept as [unknown, unknown][]);
   return kind === "set" ? new Set(kept) : kept;
@@ -60,20 +77,31 @@ function omitMissing(given: unknown, output: unknown, keeps: (name: string) => b
 function omitFromRecord(
   given: Record<string, unknown>,
   output: Record<string, unknown>,
-  keeps: (name: string) => boolean,
+  omission: Omission,
+  depth: number,
 ): object {
   let copy: Map<string, unknown> | undefined;
   for (const name of Object.keys(given)) {
     const item = given[name];
     const isInOutput = Object.hasOwn(output, name);
-    const isKept = isInOutput || keeps(name);
-    const kept = isKept ? omitMissing(item, isInOutput ? output[name] : undefined, keeps) : undefined;
-    if (isKept && Object.is(kept, item)) continue;
+    const isKept = isInOutput || omission.keeps(`${depth} ${name}`);
+    const kept = isKept ? omitMissing(item, isInOutput ? output[name] : undefined, omission, depth + 1) : INVALID;
+    if (Object.is(kept, item)) continue;
     copy ??= new Map(Object.entries(given));
-    if (isKept) copy.set(name, kept);
+    if (isKept || omission.invalidates) copy.set(name, kept);
     else copy.delete(name);
   }
   return copy === undefined ? given : Object.fromEntries(copy);
+}
+
+/** True if the output contains an instance of a class, whose private fields no comparison sees. */
+function hasInstance(output: unknown, seen = new Set<object>()): boolean {
+  if (typeof output !== "object" || output === null || seen.has(output)) return false;
+  seen.add(output);
+  const kind = kindOf(output);
+  if (kind === "record") return Object.values(output).some((item) => hasInstance(item, seen));
+  if (kind !== "array" && kind !== "map" && kind !== "set") return kind === undefined;
+  return itemsOf(output).some((item) => hasInstance(item, seen));
 }
 
 /** An instance with only private fields equals every other one, so no comparison shows what it needs. */
