@@ -152,6 +152,8 @@ describe("mosaik serve", () => {
     match(await run({ MOSAIK_EXPECT: "three" }), /^2 .*MOSAIK_EXPECT must be/);
     for (const name of ["MOSAIK_SECRET", "MOSAIK_GROUP_SECRET"])
       equal(await run({ MOSAIK_EXPECT: "1", MOSAIK_SECRET: undefined, [name]: SECRET }), "0 ");
+    for (const name of ["MOSAIK_GROUP_SECRET", "MOSAIK_GROUP_SECRET_FILE"])
+      match(await run({ MOSAIK_EXPECT: "1", [name]: "" }), new RegExp(`^2 .*${name} is empty`));
 
     const stopping = new AbortController();
     const variables = { ...CREDENTIALS, MOSAIK_EXPECT: "1" };
