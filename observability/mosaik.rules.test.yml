@@ -1089,7 +1089,7 @@ tests:
       # These never raise it: a short note, an advisory, and a problem with its own alert.
       - series: 'mosaik_problems{network="shop",group="stock",instance="a",code="waiting",level="note"}'
         values: "1x8 stale"
-      - series: 'mosaik_problems{network="shop",group="carts",instance="a",code="option-ignored",level="advisory"}'
+      - series: 'mosaik_problems{network="shop",group="carts",instance="a",code="schedule-stopped",level="advisory"}'
         values: "1x20"
       - series: 'mosaik_problems{network="shop",group="stock",instance="a",code="voter-lost",level="problem"}'
         values: "2x20"
