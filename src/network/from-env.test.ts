@@ -125,7 +125,6 @@ test("a wrong variable is named, unless its option is overridden", async () => {
     [{ MOSAIK_SECRET: `\${MOSAIK_SECRET}` }, /in MOSAIK_SECRET looks like a placeholder.* MOSAIK_SECRETS_FILE/],
     [{ MOSAIK_SECRET_FILE: saved("/run/secrets/mosaik\n", "path") }, /in MOSAIK_SECRET_FILE looks like a path/],
     [{ MOSAIK_REQUIRE_ISSUER: "https://issuer.invalid", MOSAIK_REQUIRE_KEYS_FILE: "jwks" }, /would admit any peer/],
-    [{ MOSAIK_REQUIRE_ROOTS_FILE: "ca.crt" }, /would admit any peer .* MOSAIK_REQUIRE_NAMES=any/],
     [{ MOSAIK_REQUIRE_ROOTS_FILE: "" }, /^MOSAIK_REQUIRE_ROOTS_FILE is empty/],
     [{ MOSAIK_REQUIRE_ROOTS_FILE: "ca.crt", MOSAIK_REQUIRE_NAMES: "" }, /^MOSAIK_REQUIRE_NAMES is empty/],
     [{ MOSAIK_REQUIRE_KEYS_FILE: "issuer.pub", MOSAIK_REQUIRE_SUBJECT: " " }, /^MOSAIK_REQUIRE_SUBJECT is empty/],

@@ -74,13 +74,13 @@ export async function ticketSources(settings: NodeSettings): Promise<readonly Ti
  * The validators for the tickets of others. Each one must accept.
  *
  * @param prefix - of the variables: those for the network, or those for a group that the command joins
- * @param admitsPeers - false for a command that only checks a ticket, so that its rule may cover a whole issuer
+ * @param defaultClaims - `{}` for a command that only checks a ticket, and admits no peer
  * @throws `bad-option`
  */
 export async function ticketValidators(
   settings: NodeSettings,
   prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE" = "MOSAIK_REQUIRE",
-  { admitsPeers = true } = {},
+  defaultClaims?: Claims["claims"],
 ): Promise<readonly TicketValidator[]> {
   for (const part of ["ROOTS_FILE", "NAMES", "KEYS_FILE", "ISSUER", "SUBJECT", "AUDIENCE", "CLAIMS"]) {
     const name = `${prefix}_${part}`;
@@ -97,22 +97,16 @@ export async function ticketValidators(
   if (isNarrowed && !hasTokens)
     throw wrongSetting(`a required subject, audience or claim needs ${prefix}_KEYS_FILE or ${prefix}_ISSUER`);
   if (roots === undefined && !hasTokens) return [];
-  const rule = { ...wanted, claims: wanted.claims ?? (admitsPeers ? undefined : {}) };
-  // The validators have the same checks, but their errors name options.
-  if (roots !== undefined && names === undefined && admitsPeers) {
-    const fix = `set ${prefix}_NAMES. If that is intended, set ${prefix}_NAMES=any`;
-    throw wrongSetting(`this process would admit any peer with a certificate from ${roots.name}: ${fix}`);
-  }
+  const rule = { ...wanted, claims: wanted.claims ?? defaultClaims };
+  // `jwtValidator` has the same check, but its error names options.
   if (/^https?:/i.test(issuer ?? "") && rule.subject === undefined && rule.claims === undefined) {
     const fix = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
     throw wrongSetting(`this process would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
   }
   const { certificateValidator, jwtValidator } = await import("../tickets/index.ts");
   const validators: TicketValidator[] = [];
-  if (roots !== undefined) {
-    const allowed = names?.text === "any" ? "any" : (listOf(names) ?? "any");
-    validators.push(withSettingNames([roots], () => certificateValidator({ roots: roots.text, names: allowed })));
-  }
+  if (roots !== undefined)
+    validators.push(withSettingNames([roots], () => certificateValidator({ roots: roots.text, names: listOf(names) })));
   if (keys !== undefined)
     validators.push(withSettingNames([keys], () => jwtValidator({ ...rule, issuer, keys: readKey(keys) })));
   else if (issuer !== undefined)

@@ -125,7 +125,7 @@ async function show(call: Call): Promise<number> {
 }
 
 async function check(call: Call): Promise<number> {
-  const validators = await ticketValidators(call.settings, "MOSAIK_REQUIRE", { admitsPeers: false });
+  const validators = await ticketValidators(call.settings, "MOSAIK_REQUIRE", {});
   if (validators.length === 0)
     throw wrongUsage("no trusted issuer specified: pass `--keys FILE`, `--issuer URL` or `--roots FILE`");
   const { by, untilMs } = await verdictOn(await ticketsOf(call), validators, call.settings.timeoutMs);

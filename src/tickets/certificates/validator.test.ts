@@ -18,7 +18,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 const root = await Certificate.root("root");
 const middle = await root.authority("middle");
 const orders = await middle.leaf("orders", { names: ["spiffe://shop/orders", "Orders.shop.example"] });
-const validator = certificateValidator({ roots: root.pem, names: "any" });
+const validator = certificateValidator({ roots: root.pem });
 
 function ticketOf(leaf: Certificate): Promise<Ticket> {
   return certificateTicket(leaf.writeTo(folder))(PEER.id);
@@ -43,7 +43,7 @@ describe("a certificate is accepted", () => {
     it(`with keys of ${keyKind}, through an intermediate`, async () => {
       const top = await Certificate.root("top", { keyKind });
       const leaf = await (await top.authority("middle", { keyKind })).leaf("orders", { keyKind });
-      accepts(await ticketOf(leaf), certificateValidator({ roots: top.pem, names: "any" }));
+      accepts(await ticketOf(leaf), certificateValidator({ roots: top.pem }));
     });
   }
 
@@ -61,7 +61,7 @@ describe("a certificate is accepted", () => {
     const old = JSON.parse(
       readFileSync(new URL("../../../test/compat/vectors/certificate-ticket.json", import.meta.url), "utf8"),
     );
-    const byOldRoot = certificateValidator({ roots: old.root, names: "any" });
+    const byOldRoot = certificateValidator({ roots: old.root });
     equal(byOldRoot.class, old.class);
     accepts({ class: old.class, data: Buffer.from(old.data, "base64") }, byOldRoot);
   });
@@ -84,14 +84,10 @@ describe("a certificate is accepted", () => {
   });
 
   it("by an intermediate that is given as a root, and by a renewed root beside its expired self", async () => {
-    accepts(shown(orders), certificateValidator({ roots: middle.pem, names: "any" }));
+    accepts(shown(orders), certificateValidator({ roots: middle.pem }));
     const expired = await Certificate.root("root", { keyOf: root, notAfterMs: Date.now() - HOUR });
-    accepts(shown(orders), certificateValidator({ roots: [expired.pem, root.pem], names: "any" }));
-    refuses(
-      shown(orders),
-      /an issuer of its certificate has expired/,
-      certificateValidator({ roots: expired.pem, names: "any" }),
-    );
+    accepts(shown(orders), certificateValidator({ roots: [expired.pem, root.pem] }));
+    refuses(shown(orders), /an issuer of its certificate has expired/, certificateValidator({ roots: expired.pem }));
   });
 
   it("from one file that also has the key and the root, which the ticket leaves out", async () => {
@@ -106,7 +102,7 @@ describe("a certificate is accepted", () => {
 describe("a path is found", async () => {
   const expired = { notAfterMs: Date.now() - HOUR };
   const next = await Certificate.root("next");
-  const byNext = certificateValidator({ roots: next.pem, names: "any" });
+  const byNext = certificateValidator({ roots: next.pem });
   const cross = await next.authority("middle", { keyOf: middle });
   const stale = await root.authority("middle", { keyOf: middle, ...expired });
   const bundled = (...chain: Certificate[]): Promise<Ticket> => {
@@ -141,11 +137,7 @@ describe("a path is found", async () => {
     const loop = [await next.authority("root", { keyOf: root }), await root.authority("next", { keyOf: next })];
     const ticket = await bundled(orders, ...loop, middle);
     accepts(ticket, byNext);
-    refuses(
-      ticket,
-      /not from a trusted CA/,
-      certificateValidator({ roots: (await Certificate.root("root")).pem, names: "any" }),
-    );
+    refuses(ticket, /not from a trusted CA/, certificateValidator({ roots: (await Certificate.root("root")).pem }));
   });
 
   it("only within the constraints of an intermediate that is the anchor", async () => {
@@ -157,12 +149,11 @@ describe("a path is found", async () => {
       [await root.leaf("middle", { keyOf: middle }), /not allowed to issue/],
       [stale, /has expired/],
     ];
-    for (const [{ pem }, reason] of anchors)
-      refuses(below, reason, certificateValidator({ roots: pem + next.pem, names: "any" }));
+    for (const [{ pem }, reason] of anchors) refuses(below, reason, certificateValidator({ roots: pem + next.pem }));
   });
 
   it("or the ticket stays undecided, if a spare path fails while a file of roots is missing", () => {
-    const partial = certificateValidator({ roots: [root.pem, join(folder, "missing.crt")], names: "any" });
+    const partial = certificateValidator({ roots: [root.pem, join(folder, "missing.crt")] });
     throws(() => partial.validate(shown(orders, { chain: [orders, stale, cross] }), PEER), isUndecided(/ENOENT/));
   });
 });
@@ -202,7 +193,7 @@ describe("a certificate is refused", () => {
     accepts(shown(await last.leaf("orders")));
     refuses(shown(await (await last.authority("below")).leaf("orders")), /exceeds a CA's path length limit/);
     const flat = await Certificate.root("root", { keyOf: root, pathLength: 0 });
-    refuses(shown(orders), /exceeds a CA's path length limit/, certificateValidator({ roots: flat.pem, names: "any" }));
+    refuses(shown(orders), /exceeds a CA's path length limit/, certificateValidator({ roots: flat.pem }));
   });
 
   it("with another name, a part of the name, a wildcard, or the name in the wrong field", async () => {
@@ -285,7 +276,7 @@ describe("a file of roots", () => {
   it("counts as it is at each check, so a CA can be replaced", async () => {
     const next = await Certificate.root("next");
     const [former, renewed] = [shown(orders), shown(await next.leaf("orders"))];
-    const fromFile = certificateValidator({ roots: path, names: "any" });
+    const fromFile = certificateValidator({ roots: path });
     writeFileSync(path, root.pem);
     refuses(renewed, /not from a trusted CA/, fromFile);
     writeFileSync(path, root.pem + next.pem);
@@ -295,7 +286,7 @@ describe("a file of roots", () => {
   });
 
   it("leaves tickets undecided while it is missing, empty or half written", async () => {
-    const fromFile = certificateValidator({ roots: path, names: "any" });
+    const fromFile = certificateValidator({ roots: path });
     const cases = [
       [() => rmSync(path, { force: true }), /ca\.crt cannot be read \(ENOENT\)/],
       [() => writeFileSync(path, ""), /ca\.crt contains no PEM certificate/],
@@ -306,12 +297,9 @@ describe("a file of roots", () => {
       damage();
       throws(() => fromFile.validate(shown(orders), PEER), isUndecided(reason));
       await rejects(async () => fromFile.prepare?.(), isUndecided(reason));
-      accepts(shown(orders), certificateValidator({ roots: [path, root.pem], names: "any" }));
+      accepts(shown(orders), certificateValidator({ roots: [path, root.pem] }));
     }
-    await rejects(
-      async () => certificateValidator({ roots: folder, names: "any" }).prepare?.(),
-      isUndecided(/not a regular file/),
-    );
+    await rejects(async () => certificateValidator({ roots: folder }).prepare?.(), isUndecided(/not a regular file/));
     writeFileSync(path, root.pem);
     await fromFile.prepare?.();
   });
@@ -355,16 +343,12 @@ describe("certificateTicket", () => {
 it("wrong options throw at once", () => {
   const cases: readonly [() => unknown, RegExp][] = [
     [() => certificateValidator({} as never), /`roots` is missing/],
-    [() => certificateValidator({ roots: [], names: "any" }), /`roots` must not be an empty list/],
+    [() => certificateValidator({ roots: [] }), /`roots` must not be an empty list/],
     [
-      () => certificateValidator({ roots: orders.pem, names: "any" }),
+      () => certificateValidator({ roots: orders.pem }),
       /no usable root: its first certificate is not allowed to issue/,
     ],
-    [
-      () => certificateValidator({ roots: root.keyPem, names: "any" }),
-      /^`roots` contains no PEM certificate, or a damaged one/,
-    ],
-    [() => certificateValidator({ roots: root.pem } as never), /`names` is missing, so any peer .* `names: "any"`/],
+    [() => certificateValidator({ roots: root.keyPem }), /^`roots` contains no PEM certificate, or a damaged one/],
     [() => certificateValidator({ roots: root.pem, names: [] }), /`names` must not be an empty list/],
     [() => certificateValidator({ roots: root.pem, name: "a" } as never), /did you mean `names`/],
     [() => certificateTicket({ certificate: "a", key: root.keyPem }), /^`key` must be a file path, got PEM content/],

@@ -1,5 +1,5 @@
 import { type Ticket, TicketObjection, type TicketValidator } from "../../discovery/index.ts";
-import { badOption, checkFields, type OneOrMore, runningEnv } from "../../env/index.ts";
+import { checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../validation-helpers.ts";
@@ -17,29 +17,28 @@ import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } fro
  *
  * @throws `bad-option`
  */
-export function certificateValidator(rule: {
-  /**
-   * Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check.
-   *
-   * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys
-   * are RSA (2048 to 8192 bits), P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or
-   * servers. Name constraints, unknown critical extensions, SHA-1 or MD5 signatures, compressed points and X.509 v1
-   * CAs are rejected.
-   */
-  readonly roots: OneOrMore<string>;
-  /**
-   * DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not
-   * expanded. `"any"` admits every certificate, and suits only a CA that signs for nothing but this network.
-   */
-  readonly names: OneOrMore<string>;
-}): TicketValidator {
+export function certificateValidator(
+  rule: {
+    /**
+     * Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check.
+     *
+     * One valid path to any root is enough. It may have up to four intermediates, including cross-signed copies. Keys
+     * are RSA (2048 to 8192 bits), P-256, P-384, P-521 or Ed25519, and an extended key usage must allow TLS clients or
+     * servers. Name constraints, unknown critical extensions, SHA-1 or MD5 signatures, compressed points and X.509 v1
+     * CAs are rejected.
+     */
+    readonly roots: OneOrMore<string>;
+  } & Options<{
+    /**
+     * DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not
+     * expanded. Default: any name.
+     */
+    names: OneOrMore<string>;
+  }>,
+): TicketValidator {
   checkFields(rule, "rule", ["roots", "names"], { ca: "use `roots`" });
   const readRoots = rootReader(rule.roots);
-  if (rule.names === undefined) {
-    const fix = 'pass the names of your nodes. If that is intended, pass `names: "any"`';
-    throw badOption("names", `is missing, so any peer with a certificate from \`roots\` would be admitted: ${fix}`);
-  }
-  const names = rule.names === "any" ? undefined : checkOptionalTexts("names", rule.names);
+  const names = checkOptionalTexts("names", rule.names);
   const intermediates = new IntermediateCache();
   // `describe` follows each admission, and would parse the same leaf again.
   const leaves = new WeakMap<Ticket, CertificateFields>();

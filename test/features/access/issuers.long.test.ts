@@ -224,7 +224,7 @@ describe("a live network", { concurrency: 2 }, () => {
 
   it("shows a replaced certificate, closes no link and loses no value", async (t) => {
     const root = await Certificate.root("root");
-    const rule = { roots: root.pem, names: "any" };
+    const rule = { roots: root.pem };
     const [folder, renewed] = [newFolder(), await root.leaf("renewed")];
     const [ada, bob] = await pair(t, { ticket: (await root.leaf("ada")).writeTo(newFolder()), rule }, async () => {
       return { ticket: (await root.leaf("brief", { notAfterMs: Date.now() + 5_000 })).writeTo(folder), rule };

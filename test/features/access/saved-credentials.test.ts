@@ -70,7 +70,7 @@ for (const [name, form] of Object.entries(FORMS)) {
       key: save("key", form(leaf.keyPem)),
     })(PEER.id);
     for (const roots of [read(root.pem), save("ca", form(root.pem))])
-      ok(certificateValidator({ roots, names: "any" }).validate(ticket, PEER));
+      ok(certificateValidator({ roots }).validate(ticket, PEER));
   });
 }
 
@@ -86,7 +86,7 @@ for (const [name, [form, cause]] of Object.entries(ENCODINGS)) {
     throws(() => jwtTicket(read(TOKEN)), isBadOption(cause));
     await rejects(tokenIn(save("token", form(TOKEN)), undefined), cause);
     for (const roots of [read(root.pem), save("ca", form(root.pem))])
-      throws(() => certificateValidator({ roots, names: "any" }), isBadOption(cause));
+      throws(() => certificateValidator({ roots }), isBadOption(cause));
     for (const file of [{ key: save("key", form(leaf.keyPem)) }, { certificate: save("crt", form(leaf.pem)) }]) {
       const tickets = certificateTicket({ ...leaf.writeTo(folder), ...file });
       await rejects(Network.create("shop", { tickets, logger: false }), cause);
@@ -134,10 +134,7 @@ it("a key that cannot be read gets a message with the cause", async () => {
 it("a root that is commented out is not trusted", async () => {
   const roots = `${root.pem.replaceAll(/^/gm, "# ")}\n${(await Certificate.root("next")).pem}`;
   const ticket = await certificateTicket(leaf.writeTo(folder))(PEER.id);
-  throws(
-    () => certificateValidator({ roots, names: "any" }).validate(ticket, PEER),
-    isRefusal(/not from a trusted CA/),
-  );
+  throws(() => certificateValidator({ roots }).validate(ticket, PEER), isRefusal(/not from a trusted CA/));
 });
 
 it("a certificate or public key never becomes a shared secret, whether it is DER, base64 or hex", () => {
@@ -154,16 +151,13 @@ it("a root in an unsupported PEM block is named, even next to a usable one", asy
   const [ticket, next] = [await certificateTicket(leaf.writeTo(folder))(PEER.id), await Certificate.root("next")];
   for (const label of ["TRUSTED CERTIFICATE", "PKCS7"]) {
     const [roots, cause] = [root.pem.replaceAll("CERTIFICATE", label), new RegExp(`a ${label} block`)];
-    throws(() => certificateValidator({ roots, names: "any" }), isBadOption(cause));
-    throws(
-      () => certificateValidator({ roots: `${next.pem}\n${roots}`, names: "any" }).validate(ticket, PEER),
-      isRefusal(cause),
-    );
+    throws(() => certificateValidator({ roots }), isBadOption(cause));
+    throws(() => certificateValidator({ roots: `${next.pem}\n${roots}` }).validate(ticket, PEER), isRefusal(cause));
   }
 });
 
 it("a root that is not marked as a CA is rejected with the extension that it lacks", () => {
-  throws(() => certificateValidator({ roots: leaf.pem, names: "any" }), isBadOption(/basicConstraints/));
+  throws(() => certificateValidator({ roots: leaf.pem }), isBadOption(/basicConstraints/));
 });
 
 it("a token that cannot be read gets a message with the cause", () => {

@@ -78,11 +78,10 @@ console.log(signed + "." + require("node:crypto").sign(null, Buffer.from(signed)
     const root = await Certificate.root("root");
     writeFileSync(at("root.pem"), root.pem);
     const files = (await root.leaf("admin", { names: ["admin.shop.example"] })).writeTo(folder);
-    const require = { tags: "shop", ticket: certificateValidator({ roots: root.pem, names: "any" }) };
+    const require = { tags: "shop", ticket: certificateValidator({ roots: root.pem }) };
     const cyd = await start("cyd", { tags: ["shop"], tickets: certificateTicket(files), require });
     const env = {
       ...{ ...NOWHERE, MOSAIK_BOOTSTRAP: cyd.status().addresses.join(), MOSAIK_REQUIRE_ROOTS_FILE: at("root.pem") },
-      MOSAIK_REQUIRE_NAMES: "any",
       ...{ MOSAIK_CERTIFICATE_FILE: files.certificate, MOSAIK_CERTIFICATE_KEY_FILE: files.key },
     };
     const { stdout } = await mosaik(["doctor"], { ...env, MOSAIK_TAGS: "shop" });

@@ -71,9 +71,7 @@ async function isAccepted(folder: string): Promise<boolean> {
     PEER.id,
   );
   try {
-    return (
-      certificateValidator({ roots: join(folder, "roots.pem"), names: "any" }).validate(ticket, PEER) instanceof Date
-    );
+    return certificateValidator({ roots: join(folder, "roots.pem") }).validate(ticket, PEER) instanceof Date;
   } catch (cause) {
     if (TicketObjection.is(cause)) return false;
     throw cause;
