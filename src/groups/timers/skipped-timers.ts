@@ -1,4 +1,4 @@
-import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
+import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
 
 /** Timers that this member passes over, so that later ones can fire. They stay set. */
 export class SkippedTimers<Entry extends { readonly timer: PendingTimer }> {

@@ -1,5 +1,5 @@
-import type { GroupProblems } from "../../../env/index.ts";
-import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
+import type { GroupProblems } from "../../env/index.ts";
+import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
 import { SkippedTimers } from "./skipped-timers.ts";
 
 interface Failure {

@@ -1,5 +1,5 @@
-import { restAfterThrowMs } from "../../driver/rest-after-throw.ts";
-import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
+import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
+import { restAfterThrowMs } from "./rest-after-throw.ts";
 import { SkippedTimers } from "./skipped-timers.ts";
 
 interface Line {

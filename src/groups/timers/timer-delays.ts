@@ -1,5 +1,5 @@
-import type { GroupProblems } from "../../../env/index.ts";
-import type { PendingTimer } from "../../machine/timers.ts";
+import type { GroupProblems } from "../../env/index.ts";
+import type { PendingTimer } from "../machine/timers.ts";
 
 /** Shorter delays are normal during a deploy or an election. */
 export const DELAYED_AFTER_MS = 10_000;

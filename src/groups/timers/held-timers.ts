@@ -1,6 +1,6 @@
-import type { GroupProblems } from "../../../env/index.ts";
-import type { Support } from "../../log/version-agreement.ts";
-import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
+import type { GroupProblems } from "../../env/index.ts";
+import type { Support } from "../log/version-agreement.ts";
+import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
 import { SkippedTimers } from "./skipped-timers.ts";
 
 const FIX = "roll forward or, if you have removed the command on purpose, increase `version`";

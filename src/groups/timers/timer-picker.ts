@@ -1,6 +1,6 @@
-import type { Clock } from "../../../env/index.ts";
-import type { MachineTimers, PendingTimer } from "../../machine/timers.ts";
-import type { GroupMember } from "../../member/group-member.ts";
+import type { Clock } from "../../env/index.ts";
+import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
+import type { GroupMember } from "../member/group-member.ts";
 import { CommandLimits, ROUND_MAX } from "./command-limits.ts";
 import { FailedTimers } from "./failed-timers.ts";
 import { commandLostInRollback, HeldTimers } from "./held-timers.ts";

@@ -1,21 +1,14 @@
-import { MosaikError, Scope, Throttle, whenAborted } from "../../env/index.ts";
-import { resultOf } from "../calls/pending-call.ts";
+import { type Env, type Logger, MosaikError, Scope, Throttle, whenAborted } from "../../env/index.ts";
 import { isReasonLost } from "../calls/proposer-errors.ts";
-import type { MemberOptions } from "../context/member-context.ts";
-import { UNCOUNTED } from "../driver/call-outcomes.ts";
-import { hasList, nameToAgreeOn, tagOf } from "../machine/listed-commands.ts";
 import type { MachineOutbox } from "../machine/outbox.ts";
 import { firingCommand, STALE_TIMER } from "../machine/timer-firing.ts";
 import type { MachineTimers, PendingTimer } from "../machine/timers.ts";
 import type { GroupMember } from "../member/group-member.ts";
-import { ClientCalls } from "./client-calls.ts";
-import type { GroupInternals } from "./group-internals.ts";
-import { TimerDelays } from "./timers/timer-delays.ts";
-import { type TimerCommand, TimerPicker } from "./timers/timer-picker.ts";
-import { TimerRoom } from "./timers/timer-room.ts";
+import { TimerDelays } from "./timer-delays.ts";
+import { type TimerCommand, TimerPicker } from "./timer-picker.ts";
+import { TimerRoom } from "./timer-room.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
-const TIMEOUT_MS = 10_000;
 const RETRY_MS = 500;
 const WARN_EVERY_MS = 1_000;
 /** The longest wait, because the group's clock can jump. */
@@ -31,7 +24,10 @@ const CAUSES = {
   busy: "timers come due faster than the group can run them: spread them out, or make their commands faster",
 } as const;
 
-interface TimerSenderOptions extends GroupInternals {
+interface TimerSenderOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly member: GroupMember;
   readonly name: string;
   /** @throws what `onTimer` throws, or `bad-option` if that returns no command */
   readonly commandOf: (timer: PendingTimer) => TimerCommand;
@@ -39,27 +35,8 @@ interface TimerSenderOptions extends GroupInternals {
   readonly execute: (command: object) => Promise<unknown>;
 }
 
-/** Fires the timers of a state machine with `onTimer` whenever this member leads, until it closes. */
-export function startTimerSender(member: GroupMember, options: MemberOptions): void {
-  const { env, logger, name, runtime } = options;
-  if (runtime.emits?.onTimer === undefined) return;
-  const { onTimer } = runtime.emits;
-  const awaited = { assertOpen: () => {}, mayStayUnhandled: () => false };
-  const calls = new ClientCalls({ ...options, ...awaited, member, timeoutMs: TIMEOUT_MS });
-  const execute = (command: object): Promise<unknown> => calls.submit([command], UNCOUNTED, resultOf);
-  const commandOf = (timer: PendingTimer): TimerCommand => {
-    const value = onTimer(timer.id);
-    const agreedName = nameToAgreeOn(runtime, value);
-    // A class's command that is a string may contain an id, so those count as one command.
-    const tag = typeof value === "string" ? undefined : tagOf(value);
-    return { timer, value, name: agreedName ?? tag ?? "" };
-  };
-  const lineOf = (command: string): string => (runtime.namesOnlyAdded !== true || hasList(runtime) ? command : "");
-  new TimerSender({ env, logger, member, name, commandOf, lineOf, execute }).start();
-}
-
 /** Sends the commands of due timers in rounds. The replicas check each firing, so sending one twice is harmless. */
-class TimerSender {
+export class TimerSender {
   readonly #options: TimerSenderOptions;
   readonly #picker: TimerPicker;
   readonly #delays: TimerDelays;

@@ -1,4 +1,4 @@
-import { type MachineOutbox, TIMER_SHARE } from "../../machine/outbox.ts";
+import { type MachineOutbox, TIMER_SHARE } from "../machine/outbox.ts";
 
 /** What one round of timers may emit. They wait once a queue's messages take their share of `maxOutboxBytes`. */
 export class TimerRoom {
