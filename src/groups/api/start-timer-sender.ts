@@ -1,9 +1,9 @@
 import { resultOf } from "../calls/pending-call.ts";
 import type { MemberOptions } from "../context/member-context.ts";
-import { UNCOUNTED } from "../driver/call-outcomes.ts";
 import { hasList, nameToAgreeOn, tagOf } from "../machine/listed-commands.ts";
 import type { PendingTimer } from "../machine/timers.ts";
 import type { GroupMember } from "../member/group-member.ts";
+import { UNCOUNTED } from "../stats/call-outcomes.ts";
 import type { TimerCommand } from "../timers/timer-picker.ts";
 import { TimerSender } from "../timers/timer-sender.ts";
 import { ClientCalls } from "./client-calls.ts";

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { peer } from "../../../test/support/groups/kit.ts";
 import type { MosaikError } from "../../env/index.ts";
-import { MemberStats } from "../driver/member-stats.ts";
+import { MemberStats } from "../stats/member-stats.ts";
 import { CallPack } from "./call-pack.ts";
 import { type LeaderConnection, Proposer } from "./proposer.ts";
 

@@ -1,10 +1,10 @@
 import type { ListNode } from "../../env/index.ts";
 import type { ByteWriter } from "../../wire/index.ts";
 import type { EndCall } from "../driver/group-monitor.ts";
-import type { MemberStats } from "../driver/member-stats.ts";
 import type { NumberedBatch } from "../log/batch-codec.ts";
 import type { Positioned } from "../machine/types.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
+import type { MemberStats } from "../stats/member-stats.ts";
 import { resultOf } from "./pending-call.ts";
 import type { Proposed, Submission } from "./proposer.ts";
 

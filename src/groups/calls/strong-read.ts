@@ -1,6 +1,6 @@
 import { attributeToCaller, type MosaikError } from "../../env/index.ts";
-import type { CallOutcomes } from "../driver/call-outcomes.ts";
 import type { EndCall } from "../driver/group-monitor.ts";
+import type { CallOutcomes } from "../stats/call-outcomes.ts";
 import type { CallDeadline } from "./default-timeout.ts";
 import type { MayStayUnhandled } from "./pending-call.ts";
 import type { ReadWaiter } from "./read-requests.ts";

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { type ErrorCode, mosaikError, type ProblemCode } from "../../env/index.ts";
 import { PROBLEM_KINDS } from "../../env/problem-kinds.ts";
-import { CallOutcomes } from "../driver/call-outcomes.ts";
+import { CallOutcomes } from "../stats/call-outcomes.ts";
 import { FailingCalls } from "./failing-calls.ts";
 
 /** Returns whether a member is in an outage after its calls have failed every ten seconds. */

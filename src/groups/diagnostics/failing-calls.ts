@@ -1,5 +1,5 @@
 import type { ProblemCode } from "../../env/index.ts";
-import type { CallOutcomes, FailureCode } from "../driver/call-outcomes.ts";
+import type { CallOutcomes, FailureCode } from "../stats/call-outcomes.ts";
 import type { HealthOptions } from "./health.ts";
 
 /** A failover makes many calls fail together, so the problem needs failures at this many separate moments. */

@@ -109,7 +109,7 @@ test("finds a circle of files through every import that runs, and through no era
 
 /** The folders of `src/groups`, in the order of the header of its `index.ts`. */
 const GROUP_FOLDERS = [
-  ..."machine log replica peers catch-up driver calls context voters placement leader".split(" "),
+  ..."machine log replica peers catch-up driver stats calls context voters placement leader".split(" "),
   ..."failures divergence raft-node formation diagnostics member timers api".split(" "),
 ];
 

@@ -1,7 +1,7 @@
 import { MosaikError } from "../../env/index.ts";
 import { DurationHistogram } from "../../metrics/index.ts";
+import type { StartCall } from "../driver/group-monitor.ts";
 import { CallOutcomes } from "./call-outcomes.ts";
-import type { StartCall } from "./group-monitor.ts";
 
 /** A member's measurements, for the metrics of its group. */
 export class MemberStats {
