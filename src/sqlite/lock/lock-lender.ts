@@ -91,3 +91,8 @@ export class LockLender {
     }
   }
 }
+
+/** A call does not know this type, because the lock builds on calls. */
+export function lenderOf(call: OpenCall): LockLender | undefined {
+  return call.lender as LockLender | undefined;
+}

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { Database } from "../../../src/sqlite/index.ts";
 import { openDatabase, releaseOf } from "../../compat/builds/builds.ts";
 import { Nodes } from "../../support/groups/nodes.ts";
+import { SEEDS } from "../../support/seeds.ts";
 import { concurrently, migrations } from "./group-commit-kit.ts";
 import { AUDIT, incrementAll, totalsOf } from "./single-run-kit.ts";
 import { clusterOf } from "./stored-kit.ts";
@@ -42,7 +43,8 @@ async function upgradeUnderLoad(nodes: Nodes): Promise<void> {
   await nodes.closeAll();
 }
 
-test("callbacks that write on the root run once during an upgrade from 0.12.0, and after it", () => {
-  const nodes = new Nodes(1, { eventsMax: 3_000_000, virtualMsMax: 3_600_000 });
-  return nodes.world.run(() => upgradeUnderLoad(nodes));
-});
+for (const seed of SEEDS)
+  test(`callbacks that write on the root run once during an upgrade from 0.12.0, and after it (seed ${seed})`, () => {
+    const nodes = new Nodes(seed, { eventsMax: 3_000_000, virtualMsMax: 3_600_000 });
+    return nodes.world.run(() => upgradeUnderLoad(nodes));
+  });
