@@ -312,11 +312,13 @@ it("keeps numbers whole and text apart, with the names of Kubernetes pods", asyn
   const nodes = status.nodes
     .slice(0, 3)
     .map((node, at) => (at === 0 ? { ...node, hasAnswered: false, groups: silent } : node));
-  const message = "jobs keep failing: see `mosaik jobs list 'shop/a b' --state failed`";
+  const message = "jobs keep failing: see `mosaik jobs list 'Ada'\\''s shop/mails' --state failed`";
   const problems = [{ code: "jobs", level: "advisory" as const, message, sinceMs: status.atMs, groups: [] }];
   const data = { ...status, groups, nodes, problems, networkOptions: " --network shop --at 10.0.0.1:7000" };
   await showing(data, async (seen) => {
-    await seen.page.getByText("mosaik jobs list 'shop/a b' --state failed --network shop --at 10.0.0.1:7000").waitFor();
+    await seen.page
+      .getByText("mosaik jobs list 'Ada'\\''s shop/mails' --state failed --network shop --at 10.0.0.1:7000")
+      .waitFor();
     await examine(seen.page, "pods", LOOKS.slice(0, 2));
     const waiting = seen.page.locator("section[aria-labelledby=queues] td[data-label=Waiting]").first();
     equal(await waiting.getByTitle("12,345").textContent(), "12K");

@@ -8,7 +8,7 @@ const SHOWN = 12;
 const COMMANDS_MAX = 4;
 const SHORT_ID_LENGTH = 10;
 /** A complete `mosaik jobs` command in a message. Nodes do not know the options with which it finds their network. */
-const JOBS_COMMAND = /`mosaik jobs \w+( ([\w./:@%+,-]+|'[^'`]*'))+(?=`)/g;
+const JOBS_COMMAND = /`mosaik jobs \w+ ([\w./:@%+, -]|'[^'`]*'|\\')+(?=`)/g;
 
 /** Lists problems with their duration and fix, in the same words as `mosaik status`. */
 export function Problems(status: DashboardData) {
