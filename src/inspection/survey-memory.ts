@@ -9,11 +9,11 @@ export interface Remembered {
   readonly nodes: ReadonlyMap<string, NamedPeer & { readonly answeredMs?: number | undefined }>;
   /** The names of groups, by id. */
   readonly groups: ReadonlyMap<string, string>;
-  readonly events: readonly NodeEvent[];
+  readonly events: readonly RememberedEvent[];
 }
 
 /** An event and the id of the node that reported it, with its time on this host's clock. */
-export interface NodeEvent extends ReportedEvent {
+export interface RememberedEvent extends ReportedEvent {
   readonly by: string;
 }
 
@@ -24,7 +24,7 @@ const EVENTS_MAX = 16 * LIMITS.eventsKept;
 export class SurveyMemory {
   readonly #nodes = new Map<string, NamedPeer & { readonly answeredMs?: number | undefined }>();
   readonly #groups = new Map<string, string>();
-  #events = new Map<string, NodeEvent>();
+  #events = new Map<string, RememberedEvent>();
 
   /** Adds a survey, and returns it together with all that is remembered. */
   add(survey: Survey): Survey & { readonly remembered: Remembered } {

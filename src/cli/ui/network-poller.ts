@@ -5,7 +5,7 @@ import type { CommandSurvey } from "../inspect-network.ts";
 import type { DashboardData } from "./dashboard-data.ts";
 import { HistoryCache } from "./history-cache.ts";
 import { type PageHistory, pageHistoryOf } from "./history-chart-data.ts";
-import { commandPartsOf, type Target } from "./suggested-commands.ts";
+import { commandPartsOf, type PolledNetwork } from "./suggested-commands.ts";
 
 /** Nodes send their whole event log, so events and history are requested only this often. */
 const HISTORY_EVERY_MS = 10_000;
@@ -16,7 +16,7 @@ type Inspector = CommandSurvey & Pick<SurveyRoundOptions, "groupSecrets">;
 
 /** Polls a network for the dashboard. */
 export class NetworkPoller {
-  readonly #target: Target;
+  readonly #target: PolledNetwork;
   readonly #inspector: Inspector;
   readonly #signal: AbortSignal;
   readonly #memory = new SurveyMemory();
@@ -28,7 +28,7 @@ export class NetworkPoller {
   #addresses: readonly string[] = [];
 
   /** @param signal - aborts a survey that is waiting for an election */
-  constructor(target: Target, inspector: Inspector, signal: AbortSignal) {
+  constructor(target: PolledNetwork, inspector: Inspector, signal: AbortSignal) {
     this.#target = target;
     this.#inspector = inspector;
     this.#signal = signal;

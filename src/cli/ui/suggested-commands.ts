@@ -6,14 +6,14 @@ import type { DashboardData, DiskMember } from "./dashboard-data.ts";
 const ADDRESSES_MAX = 2;
 
 /** How `mosaik ui` was told to find its network. */
-export interface Target {
+export interface PolledNetwork {
   readonly network: string;
   readonly at: string;
 }
 
 /** What the commands on the page need to run in another shell. Secrets and tickets come from that shell's variables. */
 export function commandPartsOf(
-  { network, at }: Target,
+  { network, at }: PolledNetwork,
   { reports }: Survey,
   { groups, nodes }: ClusterStatus,
 ): Pick<DashboardData, "networkOptions" | "diskMembers"> {
