@@ -1,7 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { type ErrorCode, mosaikError, type ProblemCode } from "../../env/index.ts";
-import { PROBLEM_KINDS } from "../../env/problem-kinds.ts";
+import { type ErrorCode, mosaikError, PROBLEM_KINDS, type ProblemCode } from "../../env/index.ts";
 import { CallOutcomes } from "../stats/call-outcomes.ts";
 import { FailingCalls } from "./failing-calls.ts";
 
