@@ -1,7 +1,7 @@
 import { TRACKED_READS } from "../collections/index.ts";
 import { deferred, wrongCall } from "../env/index.ts";
 import { encode } from "./protocol.ts";
-import { type CallbackRun, type Check, callThen, type ReadTracker, readWithCheck } from "./tracker.ts";
+import { type CallbackRun, callThen, type ReadCheck, type ReadTracker, readWithCheck } from "./tracker.ts";
 import { nowMs, within } from "./waits.ts";
 import { overlapsFor } from "./written-keys.ts";
 
@@ -15,10 +15,10 @@ interface Running extends CallbackRun {
   /** Until then, the results of possible reads wait for the end of this run. */
   readonly holdEndMs: number;
   /** By their JSON, so that a repeated read counts once. */
-  readonly reads: Map<string, Check>;
+  readonly reads: Map<string, ReadCheck>;
   guesses: number;
   /** A possible read of a key that the run had written before, so its result lacks that write. */
-  stale?: Check;
+  stale?: ReadCheck;
 }
 
 /**

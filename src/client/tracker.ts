@@ -32,7 +32,7 @@ export interface ReadTracker {
 }
 
 export type TrackingEnv = ClientEnv & { readonly tracker?: ReadTracker };
-export type Check = readonly [collection: string, key: unknown, position: number];
+export type ReadCheck = readonly [collection: string, key: unknown, position: number];
 
 /**
  * Reads one key, and returns the check that proves it unchanged.
@@ -44,7 +44,7 @@ export async function readWithCheck(
   connection: ClientConnection,
   call: readonly [name: string, method: string, ...input: unknown[]],
   draft?: RemoteDraft,
-): Promise<{ readonly value: unknown; readonly check?: Check }> {
+): Promise<{ readonly value: unknown; readonly check?: ReadCheck }> {
   const [name, method, key] = call;
   if (!TRACKED_READS.includes(method))
     throw wrongCall(method, `a transaction can check only single keys: call \`${method}\` outside it, or use a lock`);

@@ -35,7 +35,7 @@ export function isCheckedAdd(operation: Operation): operation is CheckedAdd {
 }
 
 /** What one attempt of a request sends in place of its own `preconditions` and `failure`. */
-export interface Guard extends Pick<Contents, "preconditions" | "failure"> {
+export interface SumGuard extends Pick<Contents, "preconditions" | "failure"> {
   /** Later writes to its keys should wait for its answer. */
   readonly isLast: boolean;
   /** Must be called once the attempt has an answer, or has failed. */
@@ -78,7 +78,7 @@ export class SumGuards {
    *
    * @param first - with `client`, names the call's place in the line
    */
-  guard({ operations, preconditions = [], failure }: Contents, client: number, first: number): Guard | undefined {
+  guard({ operations, preconditions = [], failure }: Contents, client: number, first: number): SumGuard | undefined {
     if (failure !== undefined || !operations.some(isCheckedAdd)) return undefined;
     if (this.#options.version() < GUARDS_VERSION) return undefined;
     const line = this.#options.live()?.line;

@@ -1,6 +1,5 @@
 import { internalsOf } from "../../../../src/collections/index.ts";
 import { KIND, type Operation, putKey, touchKey } from "../../../../src/collections/state/index.ts";
-import { textOfValue } from "../../../../src/collections/values.ts";
 import type { ReplicatedMap, Written } from "../../../../src/index.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
 import { defineMap } from "../../../compat/builds/builds.ts";
@@ -9,6 +8,7 @@ import { type CallResult, type Client, type Home, isAlive, type Usage } from "./
 
 export const Sessions = defineMap<string, number>("sessions");
 
+const ENCODED_ZERO = "\0";
 const TTL_MS = [50, 300, 1_000, 3_000] as const;
 
 /** The end of a lifetime that was given to a key. */
@@ -102,7 +102,7 @@ export class SessionUsage implements Usage {
       key,
       ttlMs,
       (options) =>
-        send(client.home, putKey(KIND.map, Sessions.name, key, textOfValue(0), { ttlMs }), options) ??
+        send(client.home, putKey(KIND.map, Sessions.name, key, ENCODED_ZERO, { ttlMs }), options) ??
         mapOf(client.home).set(key, 0, { ...options, ttlMs }),
     );
   }
