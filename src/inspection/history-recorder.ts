@@ -76,8 +76,8 @@ export class HistoryRecorder {
 }
 
 /**
- * After all members have restarted, a follower can be online while it replays its log, because the new leader does not
- * know the commit index yet. The replay is over once the follower has applied an entry of that leader.
+ * After all members have restarted, a non-voter can be online while it replays its log, because it follows a member that
+ * may lag too. The replay is over once it has applied an entry of the new leader.
  */
 function hasCaughtUp({ state, raftNode, term }: JoinedMember["member"]): boolean {
   return state === "online" && (raftNode?.driver.raft.termAt(raftNode.replica.index) ?? 0) >= term;

@@ -15,6 +15,7 @@ type FetcherView = Pick<LogFetcher, "source" | "isCaughtUp">;
 type NodeView = Pick<
   RaftNode,
   | "commit"
+  | "driver"
   | "duties"
   | "incarnation"
   | "isLeader"
@@ -47,6 +48,7 @@ export class OnlineTracker {
   #followsUntilMs: number | undefined;
   /** This member has caught up with the leader of this term once it applied `index`. */
   #onlineAt: { readonly term: Term; readonly index: Index } | undefined;
+  #hasReplayed = false;
   /** Undefined unless followers commit without a notice. */
   readonly #uncommittedAtRestart: UncommittedAtRestart | undefined;
 
@@ -75,7 +77,7 @@ export class OnlineTracker {
       this.#uncommittedAtRestart?.isAheadOf(this.#node.replica.index)
     )
       return false;
-    if (this.#node.role === "voter" && this.hasCaughtUpInTerm(this.#node.term)) return true;
+    if (this.#node.role === "voter" && this.hasCaughtUpInTerm(this.#node.term)) return this.#isPastReplay();
     this.#followsUntilMs = this.#renewFollowing(followedUntilMs);
     return this.#followsUntilMs !== undefined;
   }
@@ -103,6 +105,16 @@ export class OnlineTracker {
 
   onAppend(term: Term, commit: Index): void {
     if ((this.#onlineAt?.term ?? 0) < term) this.#onlineAt = { term, index: commit };
+  }
+
+  /**
+   * After all members have restarted, a new leader's first append has an old commit index. So a voter first comes online
+   * once it has applied an entry of that leader, which follows every acknowledged one.
+   */
+  #isPastReplay(): boolean {
+    const { driver, replica, term } = this.#node;
+    this.#hasReplayed ||= (driver.raft.termAt(replica.index) ?? 0) >= term;
+    return this.#hasReplayed;
   }
 
   /** @returns the next value of `#followsUntilMs` */
