@@ -1,5 +1,6 @@
 import { isRejectedJob, type JobState, type Queue } from "../collections/index.ts";
 import {
+  atEndOfTurn,
   badOption,
   checkBoolean,
   checkFields,
@@ -40,10 +41,9 @@ import { readIfReady } from "./store-options.ts";
  * - "Failed" lists the oldest failure first, so that "Retry all" keeps the order of a key.
  * - A job that the codec rejects appears as "(unreadable)", without its id. Use `mosaik jobs` to find, retry or delete
  *   it.
- * - "Retry all" skips unreadable jobs, and those that a `Rejection` has ended. So does a first page of exactly 100
- *   failed jobs, because that is how the board selects them.
- * - The board has no buttons to retry a completed or cancelled job, to change limits, or to edit or run a schedule. It
- *   shows no logs or flows.
+ * - "Retry all" skips unreadable jobs, and those that a `Rejection` has ended.
+ * - The board cannot retry a completed or cancelled job, change limits, or create, edit or run a schedule. It shows no
+ *   logs or flows.
  */
 export type BullBoardOptions<Value> = {
   /** Hides the buttons, and rejects the requests that would change the queue. */
@@ -54,7 +54,7 @@ export type BullBoardOptions<Value> = {
 
 /** How many jobs "Retry all" and "Promote all" have in flight. */
 const BATCH_JOBS = 100;
-/** For "Retry all", Bull Board 9 retries the first page of this size until it holds nothing new. */
+/** For "Retry all", Bull Board 9 retries pages of this size until it finds nothing new. */
 const RETRY_PAGE_JOBS = 100;
 const NOT_READY = "This node has no copy of the queue yet, so its jobs are missing here.";
 
@@ -99,7 +99,6 @@ function queueReads(queue: BoardQueue): object {
     getDescription: () => (isReady() ? "" : NOT_READY),
     getStatuses: () => ["latest", ...TABS.keys()],
     getJobStatuses: () => [...TABS.keys()],
-    isPaused: async () => readIfReady(() => queue.isPaused) ?? false,
     async getJobCounts() {
       const counts = readIfReady(() => queue.counts);
       const sumOf = (states: readonly JobState[]) => states.reduce((sum, state) => sum + (counts?.[state] ?? 0), 0);
@@ -124,19 +123,22 @@ function queueReads(queue: BoardQueue): object {
 }
 
 function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): object {
+  // "Retry all" asks for a page in the same way as a listing, but only a listing calls `isPaused` in that tick.
+  let isListing = false;
+  // Only "Retry all" retries the rows of a page, so they stay safe even if it shares its tick with a listing.
+  const rowOf = (job: BoardJobInfo): BoardRow =>
+    Object.assign(new BoardJob(queue, job, nameOf), isRejected(job) && { retry: async () => {} });
   const pageOf = (tab: string, start: number, count: number): BoardRow[] => {
     const rows: BoardRow[] = [];
     // Skipped jobs would count as retried, and a page full of them would hide the others.
-    const isRetryPage = tab === "failed" && start === 0 && count === RETRY_PAGE_JOBS;
+    const isRetryPage = tab === "failed" && !isListing && count === RETRY_PAGE_JOBS;
     let offset = start;
     for (const state of TABS.get(tab) ?? []) {
       // "Retry all" follows this order, which must not reverse the jobs of a key.
       const jobs = state === "failed" ? oldestFailures(queue, offset, count) : jobsOrErrors(queue, state, offset);
       for (const job of jobs) {
         if (isRetryPage && (job instanceof Error || isRejected(job))) continue;
-        rows.push(
-          job instanceof Error ? placeholderRow("(unreadable)", job.message) : new BoardJob(queue, job, nameOf),
-        );
+        rows.push(job instanceof Error ? placeholderRow("(unreadable)", job.message) : rowOf(job));
         if (rows.length >= count) return rows;
       }
       offset = Math.max(0, offset - queue.counts[state]);
@@ -144,6 +146,11 @@ function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]):
     return rows;
   };
   return {
+    async isPaused() {
+      isListing = true;
+      atEndOfTurn(() => (isListing = false));
+      return readIfReady(() => queue.isPaused) ?? false;
+    },
     async getJob(id: string) {
       try {
         const job = queue.get(id);
@@ -227,6 +234,7 @@ const unsupported = (method: string, fix: string) => async (): Promise<never> =>
 const MISSING_FEATURES = {
   getJobLogs: async () => [],
   getGlobalConcurrency: async () => null,
+  createJobScheduler: unsupported("createJobScheduler", "schedules are created in code: call `queue.schedule`"),
   getMetrics: unsupported("getMetrics", "mosaik reports its metrics to Prometheus"),
   getRedisInfo: unsupported("getRedisInfo", "this queue does not use Redis: set `hideRedisDetails` in `uiConfig`"),
   setGlobalConcurrency: unsupported("setGlobalConcurrency", "limits are set in code: pass `limit` to `defineQueue`"),

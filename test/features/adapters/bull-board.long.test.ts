@@ -1,5 +1,5 @@
 // `bullBoardAdapter`, through the HTTP routes of Bull Board.
-import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -309,4 +309,36 @@ local('"Retry all" skips the jobs that a `Rejection` has ended, which can be ret
   deepEqual(await failAll(), ["down"]);
   await press(board, "declined/retry");
   deepEqual(await failAll(), ["declined"]);
+});
+
+local('rejected jobs are listed at any page size, and are on no page that "Retry all" reads', async (shop) => {
+  const mails = shop.collection(MAILS);
+  const ids = Array.from({ length: 150 }, (_, at) => `${at}`);
+  await mails.addMany(ids.map((id) => ({ value: 1, id })));
+  const errorOf = (id: string): Error => (id === "120" ? new Error("down") : new Rejection("declined"));
+  mails.work(({ id }) => Promise.reject(errorOf(id)), { attempts: 1 });
+  await shop.when.matches(() => mails.counts.failed === 150);
+  await using board = await openBoard(mails);
+  deepEqual(idsOf(await listed(board, "failed", 1, 100)), ids.slice(0, 100));
+  deepEqual(idsOf(await listed(board, "failed", 2, 100)), ids.slice(100));
+  deepEqual((await board.ask("PUT", "queues/mails/retry/failed")).body, { retried: 1, skipped: 149 });
+  await shop.when.matches(() => mails.counts.failed === 150);
+  // Bull Board 9.16 continues with the next page if the jobs of the first have failed again.
+  const secondPage = await bullBoardAdapter(BaseAdapter, mails).getJobs(["failed"], 100, 199);
+  deepEqual(
+    secondPage.map((job) => job.toJSON().id),
+    ["120"],
+  );
+  // A listing in the same tick does not make "Retry all" run them.
+  const adapter = bullBoardAdapter(BaseAdapter, mails);
+  const [, rows] = await Promise.all([adapter.isPaused(), adapter.getJobs(["failed"], 0, 99)]);
+  await mails.pause();
+  await Promise.all(rows.map((job) => job.retry()));
+  deepEqual([rows.length, mails.counts.failed], [100, 150]);
+});
+
+local("the button of Bull Board 9.16 that creates a schedule names the method to call", async (shop) => {
+  const adapter: object = bullBoardAdapter(BaseAdapter, shop.collection(MAILS));
+  const { createJobScheduler } = adapter as { createJobScheduler(): Promise<void> };
+  await rejects(createJobScheduler(), /call `queue.schedule`/);
 });
