@@ -1,7 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { defineQueue, type QueueOptions } from "../../../src/index.ts";
 import type { LocalCollections } from "../../../src/testing/index.ts";
-import { countsOf, local, summary } from "./setup.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { countsOf, local, soon, summary, times, voter } from "./setup.ts";
 
 const FAILED = "failed 1 dependency-failed";
 const HOUR_MS = 3_600_000;
@@ -112,3 +113,26 @@ local("a periodic cleanup spares the jobs whose results a blocked job still need
   equal(await charges.clear({ olderThanMs: 1_000 }), 1);
   deepEqual([summary(charges, "deposit"), summary(charges, "rest")], ["done 1", "delayed 0"]);
 });
+
+for (const owner of ["group", "queue"]) {
+  scenario(`the parts that failed flows keep do not fill their ${owner}`, async (nodes) => {
+    const limit = { maxBytes: 1_048_576 };
+    const media = await voter(nodes, "ada", owner === "group" ? limit : {});
+    const parts = media.collection(defineQueue<number, string>("parts", owner === "queue" ? limit : {}));
+    const joins = media.collection(defineQueue<null>("joins"));
+    parts.work(({ value }) => (value === 0 ? Promise.reject(new Error("corrupt")) : "x".repeat(10_000)), {
+      attempts: 1,
+    });
+    joins.work(() => {});
+    for (let flow = 1; flow <= 30; flow++) {
+      const after = times(6, (part) => ({ queue: "parts", id: `${flow}/${part}` }));
+      const adding = media.transaction((on) => {
+        for (const [part, { id }] of after.entries()) on(parts).add(part, { id });
+        on(joins).add(null, { after });
+      });
+      await nodes.within(2_000, adding);
+      await soon(nodes, () => joins.counts.failed === flow);
+    }
+    deepEqual([parts.counts.failed, summary(parts, "1/1"), summary(parts, "2/1")], [30, "done 1", "absent"]);
+  });
+}

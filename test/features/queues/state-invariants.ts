@@ -72,6 +72,8 @@ function checkJobs(queue: QueueCollection, jobs: readonly JobRecord[]): void {
   checkIndex(queue, "failures", failures);
   checkIndex(queue, "finished", finished);
   equal(queue.finishedBytes, sum(finished.map(recordBytes)), "the memory of finished jobs");
+  const needed = jobs.filter((job) => job.state === "done" && !finished.includes(job));
+  equal(queue.neededBytes, sum(needed.map(recordBytes)), "the memory of done jobs that others keep");
   equal(
     queue.failedBytes,
     sum(jobs.filter(({ state }) => state === "failed").map(recordBytes)),

@@ -1,6 +1,7 @@
 import type { Store } from "../store.ts";
 import { queueIn } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
+import { mayKeepParents } from "./memory-budget.ts";
 import { type EdgeRecord, JobDraft, type JobName, type JobRecord } from "./records.ts";
 
 // How a job (the child) waits for the jobs in its `after` (its parents). The group records which of them did not
@@ -54,19 +55,19 @@ export function isFailedByParent({ state, failure }: JobRecord): boolean {
 }
 
 /**
- * @param mayBeRetried - the job has failed, so it keeps the parents that are done, whose results a retry needs, and
- * weak edges to those that have failed it
+ * @param mayBeRetried - the job has failed, so it keeps weak edges to the parents that have failed it. If there is
+ * room, it also keeps those that are done, whose results a retry needs
  */
 export function releaseParents(edit: QueueEdit, job: JobRecord, mayBeRetried = false): void {
   if (job.after.length === 0) return;
   const failed = new Set(job.failedAfter);
+  const keepsDone = mayBeRetried && mayKeepParents(edit.store, job);
   for (const [index, { queue, id }] of job.after.entries()) {
     const other = edit.of(queue);
     const edge = other?.queue.edge(id, { queue: edit.queue.name, id: job.id });
     if (other === undefined || edge === undefined) continue;
-    if (mayBeRetried && failed.has(index)) other.put(edge, { ...edge, isWeak: true });
-    else if (!(mayBeRetried && (edge.isWeak || other.queue.entries.get(id)?.state === "done")))
-      other.put(edge, undefined);
+    if (mayBeRetried && (edge.isWeak || failed.has(index))) other.put(edge, { ...edge, isWeak: true });
+    else if (!keepsDone || other.queue.entries.get(id)?.state !== "done") other.put(edge, undefined);
   }
 }
 

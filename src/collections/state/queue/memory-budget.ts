@@ -136,6 +136,22 @@ export function withDetailIfRoom(
 /** Jobs that are done or cancelled are dropped early beyond this share of the group's or the queue's memory. */
 export const FINISHED_SHARE = 1 / 16;
 
+/**
+ * Whether a job that has failed may keep the done jobs of its `after`. Nothing drops those to make room, and one failed
+ * job can have thousands, so all that are kept must fit into the same share as other done jobs.
+ */
+export function mayKeepParents(store: Store, { after }: JobRecord): boolean {
+  const names = new Set(after.map(({ queue }) => queue));
+  let allBytes = 0;
+  for (const one of store.all) {
+    if (one.kind !== KIND.queue) continue;
+    const { name, neededBytes, workersBytesMax } = one as QueueCollection;
+    if (names.has(name) && workersBytesMax > 0 && neededBytes > workersBytesMax * FINISHED_SHARE) return false;
+    allBytes += neededBytes;
+  }
+  return allBytes <= store.bytesMax * FINISHED_SHARE;
+}
+
 export function recordBytes(record: QueueRecord): number {
   switch (record.type) {
     case "job":

@@ -270,7 +270,7 @@ export interface WaiterRecord {
 
 /**
  * The job `child` names the job `id` in its `after`. The record is in the queue of `id`, and keeps that job until
- * `child` has ended. Since version 6, a failed `child` still keeps the jobs that are done.
+ * `child` has ended. Since version 6, a failed `child` may still keep the jobs that are done.
  */
 export interface EdgeRecord {
   readonly type: "edge";
