@@ -32,6 +32,7 @@ interface Write {
  */
 export class PlainWrites {
   readonly #line: LockLine;
+  readonly #mayPass: () => boolean;
   #waiting = new Set<Write>();
   readonly #inFlight = { writes: 0, bytes: 0 };
   #lastNumber = 0;
@@ -46,8 +47,10 @@ export class PlainWrites {
   #turn: { readonly id: number; readonly lastNumber: number } | undefined;
   #isLeaving = false;
 
-  constructor(line: LockLine) {
+  /** @param mayPass - whether this process holds the lock, and lets its waiting writes through */
+  constructor(line: LockLine, mayPass: () => boolean) {
     this.#line = line;
+    this.#mayPass = mayPass;
     line.users.push(() => this.#check());
   }
 
@@ -99,10 +102,12 @@ export class PlainWrites {
   #check(): boolean {
     const line = this.#line;
     const slot = line.ownSlots.find(({ isTransaction }) => !isTransaction);
+    const kind = slot !== undefined && this.#mayPass() ? "pass" : "resend";
     if (this.#isStopped) {
       // A process without a slot resends even if the lock is held, because only a rejection gives it a new slot.
       // Otherwise transactions could pass the lock to each other forever.
-      if (this.#inFlight.writes > 0 || (slot !== undefined && holderOf(line.state) !== undefined)) return true;
+      const mustWait = slot !== undefined && holderOf(line.state) !== undefined && kind !== "pass";
+      if (this.#inFlight.writes > 0 || mustWait) return true;
       this.#resume(slot?.id);
     }
     for (const write of this.#waiting) {
@@ -110,7 +115,7 @@ export class PlainWrites {
       if (this.#turn !== undefined && write.number > this.#turn.lastNumber) this.#leave(this.#turn.id);
       this.#waiting.delete(write);
       const { command } = write;
-      this.#start(write, this.#turn ? line.encode({ kind: "resend", id: this.#turn.id, command }) : command);
+      this.#start(write, this.#turn ? line.encode({ kind, id: this.#turn.id, command }) : command);
     }
     if (this.#turn !== undefined) this.#leave(this.#turn.id);
     // The caller of the rejected write has given up, or the last `leave` was lost.

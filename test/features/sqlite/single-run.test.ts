@@ -126,24 +126,34 @@ describe("a call from the callback that is not part of the transaction", () => {
 });
 
 describe("a slow callback", () => {
-  it("keeps the lock during a pause of seven seconds", () =>
+  it("keeps the lock during a pause of nine seconds, also while plain writes wait", () =>
     withShop(async ({ sim, dbs }) => {
       let pauses = 0;
-      equal(await incrementAll(dbs, 6, () => sim.sleep(pauses++ === 0 ? 7_000 : 0)), 6);
-      deepEqual(await totalsOf(dbs[0]), { counter: 6, audits: 0 });
+      const audits = sim.sleep(500).then(() => Promise.all(dbs.map((db) => db.query(AUDIT))));
+      equal(await incrementAll(dbs, 6, () => sim.sleep(pauses++ === 0 ? 9_000 : 0)), 6);
+      await audits;
+      deepEqual(await totalsOf(dbs[0]), { counter: 6, audits: 3 });
     }));
 
-  it("lets a transaction of another context through before the deadline, because it may be awaiting that", () =>
-    withShop(
-      async ({ dbs }) => {
-        for (const db of dbs.slice(0, 2)) {
-          const audit = AsyncResource.bind(() => ORMS.Kysely(db).transaction((run) => run(AUDIT)), "mosaik");
-          equal(await incrementAll(dbs, 1, audit), 1);
-        }
-        deepEqual(await totalsOf(dbs[0]), { counter: 2, audits: 2 });
-      },
-      { timeoutMs: 3_000 },
-    ));
+  it("lets writes of another context through in their order, because it may be awaiting them", () =>
+    withShop(async ({ dbs }) => {
+      const [db] = dbs;
+      const log = (tag: number) => db.query("INSERT INTO log VALUES (?)", [tag]);
+      const audit = AsyncResource.bind(() => concurrently(3, log).then(() => log(3)), "mosaik");
+      let pauses = 0;
+      equal(await incrementAll([db], 4, async () => pauses++ === 0 && audit()), 4);
+      deepEqual(await column(db, "SELECT tag FROM log ORDER BY rowid"), [0, 1, 2, 3]);
+      deepEqual(await totalsOf(db), { counter: 4, audits: 4 });
+    }));
+
+  it("fails at its deadline if it awaits another member's write, which then goes through", () =>
+    withShop(async ({ sim, dbs: [db, other] }) => {
+      let audited: Promise<unknown> | undefined;
+      const audit = () => (audited = sim.sleep(500).then(() => other.query(AUDIT)));
+      await rejects(incrementAll([db], 1, audit), { outcome: "not-applied", message: /deadline/ });
+      await audited;
+      deepEqual(await totalsOf(db), { counter: 0, audits: 1 });
+    }));
 
   it("ends after `timeoutMs`", () =>
     withShop(
