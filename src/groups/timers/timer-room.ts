@@ -1,5 +1,8 @@
 import { type MachineOutbox, TIMER_SHARE } from "../machine/outbox.ts";
 
+/** Timers may always take this part, or commands that keep a queue backed up would starve them. */
+const ASSURED_SHARE = 1 / 8;
+
 /** What one round of timers may emit. They wait once a queue's messages take their share of `maxOutboxBytes`. */
 export class TimerRoom {
   readonly #emitters: MachineOutbox["emitters"];
@@ -7,7 +10,10 @@ export class TimerRoom {
 
   constructor({ emitters, backlogs, bytesMax }: MachineOutbox) {
     this.#emitters = emitters;
-    this.#queues = backlogs.map(({ queue, bytes }) => ({ queue, freeBytes: TIMER_SHARE * bytesMax - bytes }));
+    this.#queues = backlogs.map(({ queue, bytes, timerBytes }) => ({
+      queue,
+      freeBytes: Math.max(TIMER_SHARE * bytesMax - bytes, ASSURED_SHARE * bytesMax - timerBytes),
+    }));
   }
 
   /** The queue for which this command's timers have to wait, if any. */

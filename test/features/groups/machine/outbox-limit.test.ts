@@ -90,12 +90,12 @@ scenario("a full queue stops only the commands and timers that emit to it", asyn
   await orders.execute({ remind: "by hand" });
   equal(await fill(orders), 99);
   await rejects(orders.executeMany([{ pay: null }, { mail: null }]), FULL);
-  await doesNotReject(orders.execute({ set: ["remind/0"] }));
+  await doesNotReject(orders.execute({ set: idsOf("remind", 14) }));
   await expectOthersOnTime(nodes, orders);
-  await expectProblem(nodes, "ada", "timers-late", /"remind\/0".* late, because its command emits to queue `mails`/);
-  equal(await dropMessages(orders, Mails), 100);
+  await expectProblem(nodes, "ada", "timers-late", /"remind\/13".* late, because its command emits to queue `mails`/);
+  equal(await dropMessages(orders, Mails), 113);
   await expectResolved(nodes, "ada", "timers-late");
-  deepEqual(await firedOn(orders, "remind"), ["remind/0"]);
+  deepEqual(await firedOn(orders, "remind"), idsOf("remind", 14));
   await doesNotReject(orders.execute({ mail: null }));
 });
 
@@ -105,9 +105,21 @@ scenario("a command that has never emitted to a full queue does so only once", a
   await orders.execute({ warn: "silent" });
   await orders.execute({ warn: "first" });
   await rejects(orders.execute({ warn: "second" }), FULL);
+});
+
+scenario("timers get a ninth of the deliveries of a queue that commands keep full", async (nodes) => {
+  const { orders, jobs } = await start(nodes);
+  await fill(orders);
   await orders.execute({ set: idsOf("remind", 300) });
   await nodes.sleep(5_000);
-  deepEqual(await firedOn(orders, "remind"), ["remind/0"]);
+  deepEqual(await firedOn(orders, "remind"), idsOf("remind", 13));
+  deliverJobs(orders, jobs, Mails);
+  let done = 0;
+  const worker = jobs.collection(Mails).work(() => nodes.sleep(20).then(() => void done++));
+  while (done < 240) await fill(orders).then(() => nodes.sleep(200));
+  const { length } = await firedOn(orders, "remind");
+  ok(length >= 3 * 13 && length <= 4 * 13, `${length} timers have fired`);
+  await worker.close();
 });
 
 scenario("a burst of timers takes half of the limit, and leaves all of it to commands", async (nodes) => {
