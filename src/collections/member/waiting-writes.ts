@@ -31,6 +31,8 @@ const CALL_BYTES = 1_024;
 const RECHECK_MS = 20;
 /** How long a release waits for the writes under its lock. That outlasts the place of a dead process in the line. */
 const RELEASE_MS = 5_000;
+/** What a closing member sends even if its link is backlogged. Its releases follow, two seconds later at 2 Mbit/s. */
+const FLUSH_BYTES = 512 * 1_024;
 
 /** A wait ends at `lastUs` on the monotonic clock, or when `signal` aborts. */
 export interface WaitLimit {
@@ -106,12 +108,13 @@ export class WaitingWrites {
   #bytes = 0;
   #isScheduled = false;
   #recheck: Timer | undefined;
-  #isFlushing = false;
+  /** What is left of `FLUSH_BYTES`, once the member closes. */
+  #flushBytes = 0;
   #isClosed = false;
 
   constructor(options: WriteQueueOptions) {
     this.#options = options;
-    const room = { hasRoom: options.hasRoom, isBacklogged: () => !this.#isFlushing && options.isBacklogged() };
+    const room = { hasRoom: options.hasRoom, isBacklogged: () => this.#flushBytes <= 0 && options.isBacklogged() };
     this.#ready = new ReadyWrites(room, (call) => this.#earlierBlocker(call) !== undefined);
   }
 
@@ -279,12 +282,9 @@ export class WaitingWrites {
     return calls.every(isFinal) ? undefined : this.#whenEnded(calls, RELEASE_MS);
   }
 
-  /**
-   * Gives the waiting calls a second to finish, and then fails them. They no longer leave the link free for renewals,
-   * because the leases are about to end. Undefined if none waits.
-   */
+  /** Gives the waiting calls a second to finish, and then fails them. Undefined if none waits. */
   flush(): Promise<void> | undefined {
-    this.#isFlushing = true;
+    this.#flushBytes = FLUSH_BYTES;
     this.#schedule();
     const calls = [...this.#calls.values()];
     if (calls.every(({ isSent, isGuarded }) => isSent && !isGuarded)) return undefined;
@@ -385,6 +385,7 @@ export class WaitingWrites {
       return;
     }
     this.#markSent(call);
+    if (this.#flushBytes > 0) this.#flushBytes -= call.bytes;
     attempt?.send();
   }
 

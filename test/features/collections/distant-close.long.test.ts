@@ -1,9 +1,10 @@
-import { equal } from "node:assert/strict";
+import { doesNotReject, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { defineMap } from "../../../src/index.ts";
+import { defineLocks, defineMap } from "../../../src/index.ts";
 import { simulate } from "../../support/simulate.ts";
 
 const Events = defineMap<number, string>("events");
+const Locks = defineLocks("locks");
 const COUNT = 450;
 
 test("a graceful close on a distant member stores the writes that were not awaited", async () => {
@@ -29,3 +30,30 @@ test("a graceful close on a distant member stores the writes that were not await
     { seeds: 1 },
   );
 });
+
+for (const mbitPerSecond of [2, 20])
+  test(`a graceful close during an import at ${mbitPerSecond} Mbit/s releases the member's locks`, async () => {
+    await simulate(
+      async (sim) => {
+        const { head, branch, third } = await sim.app(["head", "branch", "third"], async (network, name) => {
+          const group = network.collections.join("shop", {
+            expect: 3,
+            leadership: name === "head" ? "normal" : "never",
+          });
+          await group.when.online();
+          return { network, events: group.collection(Events), locks: group.collection(Locks) };
+        });
+        sim.link([head, branch, third], [head, branch, third], { delayMs: 75, mbitPerSecond });
+        await branch.run(({ locks }) => locks.acquire("import"));
+        await sim.sleep(4_000);
+        await Promise.all([
+          doesNotReject(head.run(({ locks }) => locks.acquire("import", { timeoutMs: 5_000 }))),
+          branch.run(({ network, events }) => {
+            for (let key = 0; key < 600; key++) events.set(key, "x".repeat(10_000)).catch(() => {});
+            return network.close();
+          }),
+        ]);
+      },
+      { seeds: 1 },
+    );
+  });
