@@ -377,11 +377,11 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    */
   delete(id: string, options?: Deadline): Written;
   /**
-   * Deletes jobs in batches, and resolves with a plain count. Without options, it deletes the jobs in all states, and
-   * also resets schedules and followed lists. With `olderThanMs`, it deletes only the jobs that ended at least that
-   * long ago, and that no other job still needs for its `after`. If `state` names jobs that have not ended, their age
-   * counts from when they were added. If a later batch fails, the error has the outcome `unknown`, and
-   * `details.applied` counts the deleted jobs.
+   * Deletes jobs in batches, and resolves with a plain count. Without options, it deletes all jobs, and resets
+   * schedules and followed lists. With `olderThanMs`, it deletes only the jobs that ended at least that long ago, and
+   * that no other job still needs for its `after`. If `state` names jobs that have not ended, their age counts from
+   * when they were added. If a later batch fails, the error has the outcome `unknown`, and `details.applied` counts
+   * the deleted jobs.
    */
   clear(options?: Deadline & Options<{ state: JobState; olderThanMs: number }>): Promise<number>;
   /**
