@@ -10,6 +10,8 @@ import {
   textOfKey,
 } from "../state/index.ts";
 import type { Request } from "./access-types.ts";
+import { isCheckedAdd } from "./sum-guards.ts";
+import { canConflict } from "./write-order.ts";
 
 /** Queued calls send a keep-alive once per second. */
 const KEEP_ALIVE_MS = 1_000;
@@ -82,12 +84,13 @@ export class ContendedWrites {
 
   /** Whether a new call has to wait here behind earlier plain writes to its key. */
   holds(request: Queued): boolean {
-    const { operations, isComputed } = request;
-    // A queue is for one key, so it cannot hold a request that needs several.
-    if (this.#size === 0 || isComputed === true || operations.length !== 1) return false;
+    const { operations } = request;
+    if (this.#size === 0 || !isPlain(request)) return false;
+    // A queue is for one key, so it holds a request that needs several only if they compete for a counter.
+    if (operations.length !== 1 && !operations.some(isCheckedAdd)) return false;
     if (OPERATION_TYPES.of(operations[0] as Operation).isDuty === true) return false;
     const last = this.#queues.get(keyQueueOf(request).id)?.waiters.at(-1);
-    return last !== undefined && last.request.isComputed !== true;
+    return last !== undefined && isPlain(last.request);
   }
 
   /**
@@ -192,7 +195,7 @@ export class ContendedWrites {
       queue.hold = undefined;
       return;
     }
-    const at = waiters.findIndex(({ request }) => request.isComputed !== true);
+    const at = waiters.findIndex(({ request }) => isPlain(request));
     if (waiters[at]?.isHeld !== true) return;
     const nowUs = this.#options.env.clock.monotonicUs();
     // Only a command makes the group drop a dead process's place, so the hold has a time limit.
@@ -208,12 +211,12 @@ export class ContendedWrites {
     const [head] = waiters;
     if (head === undefined || head.isHeld || !line.isFirst(client, head.first)) return;
     waiters.shift()?.go();
-    if (head.request.isComputed === true) return;
+    if (!isPlain(head.request)) return;
     // Plain writes do not depend on each other's results, so those that are next in the line share the round trip.
     for (const place of line.placesAt(collection, key)) {
       if (place.client === client && place.number === head.first) continue;
       const [next] = waiters;
-      if (place.client !== client || place.number !== next?.first || next.request.isComputed === true) return;
+      if (place.client !== client || place.number !== next?.first || !isPlain(next.request)) return;
       waiters.shift()?.go();
     }
   }
@@ -245,11 +248,20 @@ export class ContendedWrites {
   }
 }
 
-/** A request waits in the queue of one key that it needs: the first that it writes, or else the first that it read. */
+/** A transaction that has read nothing competes only for its guarded sums, so it waits as an increment does. */
+function isPlain(request: Queued): boolean {
+  return request.isComputed !== true || (!canConflict(request) && request.operations.some(isCheckedAdd));
+}
+
+/**
+ * A request waits in the queue of one key that it needs: its first guarded counter, the first key that it writes, or
+ * else the first that it read.
+ */
 function keyQueueOf({
-  operations: [operation],
+  operations,
   preconditions,
 }: Queued): Pick<KeyQueue, "collection" | "key"> & { readonly id: string } {
+  const operation = operations.find(isCheckedAdd) ?? operations[0];
   const precondition = preconditions?.find(({ type }) => type !== "lease");
   const collection = (operation ?? precondition)?.collection ?? "";
   const recorded = precondition?.type === "key" ? precondition.key : undefined;
