@@ -98,7 +98,13 @@ class Map(Collection, Generic[K, V]):
         return entry.value if (entry := self.entry(key)) else default
 
     def set(
-        self, key: K, value: V, *, ttl: float | None = None, if_position: int = _ANY_POSITION, lease: Lease | None = None
+        self,
+        key: K,
+        value: V,
+        *,
+        ttl: float | None = None,
+        if_position: int = _ANY_POSITION,
+        lease: Lease | None = None,
     ) -> bool:
         return bool(self._write("set", key, value, ttlMs=ms(ttl), ifPosition=_position(if_position), lease=lease))
 
