@@ -68,7 +68,7 @@ everywhere("a later read counts too, even if its key is not written", async (fro
   await Promise.all([stock.set("ada", 1), stock.set("bob", 1)]);
   const leave = (name: string, other: string) =>
     transaction(from, stage, function* (on) {
-      yield stock.get(name);
+      yield Promise.all([stock.get(name)]);
       if ((yield stock.get(other)) === 0) return;
       on(stock).set(name, 0);
       on(log).push(name);
