@@ -69,7 +69,11 @@ export class OnlineTracker {
     const followedUntilMs = this.#followsUntilMs;
     this.#followsUntilMs = undefined;
     if (!this.#node.isSound) return false;
-    if (this.#node.isLeader) return this.leads && this.hasCaughtUpInTerm(this.#node.term);
+    if (this.#node.isLeader) {
+      const isOnline = this.leads && this.hasCaughtUpInTerm(this.#node.term);
+      this.#hasReplayed ||= isOnline;
+      return isOnline;
+    }
     if (!this.#node.replica.isOpen) return false;
     if (
       !this.#hasServingLeader ||
