@@ -1,6 +1,7 @@
 // Which calls count, and which of them count as failures.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
+import { defineCache } from "../../../src/index.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { withDatabase } from "../sqlite/kit.ts";
@@ -57,6 +58,21 @@ scenario(
     deepEqual(callsOf(bob.network, "orders"), { all: 2, "group-offline": 1 });
   },
 );
+
+scenario("an entry that a cache has no room for is no failure, unlike a write to a full group", async (nodes) => {
+  const network = await nodes.start("ada");
+  const shop = network.collections.join("shop", { expect: 1, maxBytes: 2 ** 20 });
+  const [stock, pages] = [
+    shop.collection(Stock),
+    shop.collection(defineCache<string, string>("pages", { maxBytes: 2 ** 16 })),
+  ];
+  for (let at = 0; at < 9; at++) await stock.set(`${at}`, "x".repeat(100_000));
+  equal((await pages.set("home", "html")).result, false);
+  equal(await pages.getOrCompute("home", () => "html"), "html");
+  await rejects(stock.set("tea", "x".repeat(200_000)), { code: "group-full" });
+  await nodes.sleep(1_000);
+  equal(callsOf(network, "shop")["group-full"], 1);
+});
 
 scenario("a call of a collection counts once, however many commands it takes", async (nodes) => {
   const { ada, bob, cyd } = await startShop(nodes);
