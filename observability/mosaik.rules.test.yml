@@ -138,9 +138,27 @@ tests:
       - { eval_time: 8m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
       - { eval_time: 8m, alertname: MosaikCallsFailing, exp_alerts: [] }
 
+  - name: a node that is cut off from a group that the others reach
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",instance="a",code="group-lost",level="problem"}'
+        values: "1x4"
+      - { series: 'mosaik_peers{network="shop",instance="a"}', values: "1x4" }
+      - { series: 'mosaik_peers{network="shop",instance="b"}', values: "2x4" }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: MosaikGroupLost, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikNodeCutOff
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "a cannot reach any member of a group"
+              description: "`mosaik status` shows whether the group is running. If it is, check the network between this node and its members."
+
   - name: a lost group, and members that have failed or halted
     interval: 1m
     input_series:
+      - { series: 'mosaik_peers{network="shop",instance="a"}', values: "1x4" }
       - series: 'mosaik_problems{network="shop",instance="a",code="group-lost",level="problem"}'
         values: "1x4 stale"
       - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="ended",level="problem"}'
@@ -153,6 +171,7 @@ tests:
         values: "1x4 stale"
     alert_rule_test:
       - { eval_time: 1m, alertname: MosaikGroupLost, exp_alerts: [] }
+      - { eval_time: 3m, alertname: MosaikNodeCutOff, exp_alerts: [] }
       - eval_time: 3m
         alertname: MosaikGroupLost
         exp_alerts:

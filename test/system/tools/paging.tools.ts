@@ -50,6 +50,14 @@ const INCIDENTS: Record<string, Incident> = {
     isDown: true,
     pages: ["MosaikGroupLost"],
   },
+  "a node outside a group is cut off from it": {
+    async cause(nodes, { cyd }) {
+      await cyd.network.groups.join("solo", { expect: 1 }).when.online();
+      await nodes.sleep(5_000);
+      nodes.cut(["bob"], ["ada", "cyd"]);
+    },
+    pages: [],
+  },
   "a member that gets calls is cut off": {
     cause: (nodes) => nodes.cut(["bob"], ["ada", "cyd"]),
     call: ({ bob }) => bob.orders.execute({ pay: "cash" }),
