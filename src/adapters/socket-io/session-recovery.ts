@@ -168,7 +168,9 @@ export class SessionRecovery {
       const packed = this.#sessions.get(pid);
       if (packed === undefined) continue;
       const session = unpack<StoredSession>(packed);
-      return session.nsp === nsp && (await this.#sessions.delete(pid, { timeoutMs: TIMEOUT_MS })) ? session : undefined;
+      if (session.nsp !== nsp) return undefined;
+      const { result: isTaken } = await this.#sessions.delete(pid, { timeoutMs: TIMEOUT_MS });
+      return isTaken ? session : undefined;
     }
     return undefined;
   }

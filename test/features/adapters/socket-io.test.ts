@@ -205,6 +205,16 @@ describe("socket.io", () => {
       deepEqual(events[0]?.[1], Buffer.from("1"));
     });
 
+    it("lets only one of two concurrent connections resume a session", async () => {
+      await using servers = new Servers(pair);
+      const [a, b] = await servers.two(options);
+      await Promise.all([heard(a.client, "seen"), b.io.emit("seen")]);
+      const { pid, offset } = authOf(a) as { pid: string; offset: string };
+      await a.io.close();
+      const resume = () => b.io.of("/").adapter.restoreSession(pid, offset);
+      equal((await Promise.all([resume(), resume()])).filter(Boolean).length, 1);
+    });
+
     it("replays the events of all servers, and starts a new session if one is missing", async () => {
       await using servers = new Servers(pair);
       const [a, b] = await servers.two(options);
