@@ -2,7 +2,7 @@ import { TRACKED_READS } from "../collections/index.ts";
 import { deferred, wrongCall } from "../env/index.ts";
 import { encode } from "./protocol.ts";
 import { type CallbackRun, callThen, type ReadCheck, type ReadTracker, readWithCheck } from "./tracker.ts";
-import { nowMs, within } from "./waits.ts";
+import { ignore, nowMs, within } from "./waits.ts";
 import { overlapsFor } from "./written-keys.ts";
 
 /** With more possible reads, a run is repeated with a hold, because its commit might not have room for them. */
@@ -76,15 +76,15 @@ export class PortableReadTracker implements ReadTracker {
 
   /**
    * Microtasks run in order, so only the code that awaits the read runs between these two changes of the caller. Each
-   * is queued twice, because `publicMethod` passes the result on in a microtask of its own.
+   * takes two, because `publicMethod` passes the result on in one of its own.
    */
   #resumingAs(run: Running, read: Promise<unknown>): Promise<unknown> {
     const switchTo = (caller: Running | undefined): void =>
-      queueMicrotask(() =>
-        queueMicrotask(() => {
+      void Promise.resolve()
+        .then(ignore)
+        .then(() => {
           this.#caller = this.#running.has(run) ? caller : undefined;
-        }),
-      );
+        });
     return new Promise((resolve, reject) => {
       read.then((value) => {
         switchTo(run);
