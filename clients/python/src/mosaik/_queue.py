@@ -120,5 +120,13 @@ class Queue(Collection, Generic[V]):
         A job fails without running if a job in its `after` did not succeed, unless `run_after_failure` is set.
         """
         return Worker(
-            self._connection, self.name, handler, concurrency, attempts, lease, grace, attempt_timeout, run_after_failure
+            self._connection,
+            self.name,
+            handler,
+            concurrency,
+            attempts,
+            lease,
+            grace,
+            attempt_timeout,
+            run_after_failure,
         )
