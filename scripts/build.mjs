@@ -227,7 +227,7 @@ function modulesLoadedWith(path, chunks) {
 async function visitorModules() {
   const entry = join(ROOT, "src", "visitor.js");
   // A visitor takes the encoding and the renewal of tickets from modules whose other functions need `fits` and `nextVersion`.
-  const source = `export { openSearch, openSurvey, clusterStatusOf, splitBootstrap, storedValue } from "./inspection/index.ts";
+  const source = `export { openSearch, openSurvey, clusterStatusOf, splitBootstrap, storedValue, SurveyMemory } from "./inspection/index.ts";
 export { VERSION } from "./env/index.ts";
 export { isOn, isWrongSetting, NodeSettings, withSettingNames, wrongSetting } from "./settings/index.ts";
 export { fits } from "./discovery/options/index.ts";

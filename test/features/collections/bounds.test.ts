@@ -88,16 +88,17 @@ scenario("a TTL continues after a restart from a snapshot", async (nodes) => {
   const leftMs = texts.entry("short")?.expiresInMs as number;
   ok(leftMs <= 15_000 && leftMs > 14_000, `${leftMs} ms`);
 
+  const endMs = nodes.nowMs() + leftMs;
   for (const name of NAMES) nodes.kill(name);
-  await nodes.sleep(30_000);
+  await nodes.sleep(5_000);
   const again = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
   await online(nodes, again);
   const after = (again[2] as CollectionGroup).collection(Texts);
   await (again[2] as CollectionGroup).sync();
   deepEqual([after.get("short"), after.get("kept"), after.get("for ever")], ["a", "ab", "b"]);
-  // The group's time goes on from its last entry.
+  // The outage counts.
   const restLeftMs = after.entry("short")?.expiresInMs as number;
-  ok(restLeftMs <= leftMs + 1_000 && restLeftMs > leftMs - 5_000, `${restLeftMs} ms`);
+  ok(Math.abs(nodes.nowMs() + restLeftMs - endMs) < 10, `${restLeftMs} ms`);
   equal(after.entry("for ever")?.expiresInMs, undefined);
   await nodes.sleep(restLeftMs - 100);
   equal(after.has("short"), true);
