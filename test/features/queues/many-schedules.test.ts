@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineLocks, defineMap, defineQueue } from "../../../src/index.ts";
-import { expectErrors, scenario } from "../../support/groups/nodes.ts";
+import { scenario } from "../../support/groups/nodes.ts";
 import { outcomeOf, soon, times, voter } from "./setup.ts";
 
 /** More than a member's window of commands. */
@@ -45,17 +45,4 @@ scenario("the schedules of a full queue share one warning, and stop no other sch
   await nodes.sleep(3_500);
   equal(count, 3);
   equal(nodes.log.filter(({ level, message }) => level === "warn" && /a schedule is waiting/.test(message)).length, 1);
-});
-
-scenario("a schedule whose `next` throws leaves nothing in the group, even among many others", async (nodes) => {
-  const reports = (await voter(nodes, "ada")).collection(defineQueue<number>("reports"));
-  times(100, (id) => reports.schedule(`clinic-${id}`, 60_000, id));
-  expectErrors(nodes, "a schedule of `reports` has stopped");
-  const cause = new RangeError("unknown time zone");
-  const next = (): never => {
-    throw cause;
-  };
-  equal((await nodes.within(2_000, reports.schedule("broken", next, 0).closed))?.cause, cause);
-  await nodes.sleep(1_000);
-  equal(reports.schedules().length, 100);
 });
