@@ -35,10 +35,10 @@ test("a collection and its fork know which entries have expired, even if the clo
   );
 });
 
-test("counting visits the entries only once, however many expire later", () => {
+test("counting never visits the entries", () => {
   const collection = new KeyedCollection("map", KIND.map);
   for (let key = 0; key < 1_000; key++) write(collection, key, 10 + key);
-  equal(collection.sizeAt(10), 999);
   collection.entries.values = () => fail("the entries were scanned");
+  equal(collection.sizeAt(10), 999);
   deepEqual([collection.sizeAt(11), collection.fork().sizeAt(509)], [998, 500]);
 });

@@ -25,10 +25,9 @@ function hasDeadline(entry: StoredEntry | undefined): entry is StoredEntry {
   return expiresAtOf(entry?.lifetime) !== Number.POSITIVE_INFINITY;
 }
 
-function compareDeadlines(a: StoredEntry, b: StoredEntry): number {
+function expiresBefore(a: StoredEntry, b: StoredEntry): boolean {
   const difference = expiresAtOf(a.lifetime) - expiresAtOf(b.lifetime) || a.position - b.position;
-  if (difference !== 0 || a.key === b.key) return difference;
-  return isKeyBefore(a.key, b.key) ? -1 : 1;
+  return difference === 0 ? isKeyBefore(a.key, b.key) : difference < 0;
 }
 
 /** Entries by their keys, in order of insertion: a map, a set, a cell, or a write-once value. */
@@ -80,7 +79,7 @@ export class KeyedCollection implements Collection {
   recordChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
     this.#evictionOrder?.replace(before, after);
     if (hasDeadline(before)) this.#byDeadline?.delete(before);
-    if (hasDeadline(after)) this.#byDeadline?.add(after);
+    if (hasDeadline(after)) this.#addDeadline(after);
     if (after !== undefined) this.#writtenKeys?.add(after.key);
     this.#countEvictable(before, -1);
     this.#countEvictable(after, 1);
@@ -129,28 +128,30 @@ export class KeyedCollection implements Collection {
   sizeAt(wallMs: number): number {
     if (wallMs < this.earliestExpiresAt) return this.size;
     if (this.original !== undefined) return this.size - this.expiredAt(wallMs).length;
-    return this.size - this.#deadlineOrder.count(({ lifetime }) => expiresAtOf(lifetime) <= wallMs);
+    return this.size - (this.#deadlineOrder?.count(({ lifetime }) => expiresAtOf(lifetime) <= wallMs) ?? 0);
   }
 
   /** The entries whose `expiresAt` has passed, and that the leader has not removed yet. */
   expiredAt(wallMs: number): readonly StoredEntry[] {
     if (wallMs < this.earliestExpiresAt) return [];
     const isExpired = (entry: StoredEntry | undefined): entry is StoredEntry => expiresAtOf(entry?.lifetime) <= wallMs;
-    if (this.original === undefined) return this.#deadlineOrder.leading(isExpired);
+    if (this.original === undefined) return this.#deadlineOrder?.leading(isExpired) ?? [];
     const keys = new Set(this.#writtenKeys);
     for (const { key } of this.original.expiredAt(wallMs)) keys.add(key);
     return Array.from(keys, (key) => this.entries.get(key)).filter(isExpired);
   }
 
-  /** Built on first use, so only collections that are counted after an entry has expired pay for it. */
-  get #deadlineOrder(): SortedIndex<StoredEntry> {
-    if (this.#byDeadline === undefined) {
-      this.#byDeadline = new SortedIndex((one, other) => compareDeadlines(one, other) < 0);
-      const timed = [...this.entries.values()].filter(hasDeadline);
-      for (const entry of timed.sort(compareDeadlines)) this.#byDeadline.add(entry);
-    }
-    this.earliestExpiresAt = expiresAtOf(this.#byDeadline.first?.lifetime);
+  /** Also refreshes the hint, because the earliest entries may be gone. */
+  get #deadlineOrder(): SortedIndex<StoredEntry> | undefined {
+    this.earliestExpiresAt = expiresAtOf(this.#byDeadline?.first?.lifetime);
     return this.#byDeadline;
+  }
+
+  /** The index grows with each write, because sorting a large collection later would block the event loop. */
+  #addDeadline(entry: StoredEntry): void {
+    if (this.original !== undefined) return;
+    this.#byDeadline ??= new SortedIndex(expiresBefore);
+    this.#byDeadline.add(entry);
   }
 
   *timed(): Generator<{ readonly key: Key; readonly subject: Lifetime }> {
@@ -187,6 +188,7 @@ export class KeyedCollection implements Collection {
       usedAt === undefined ? { key, value, position, lifetime } : { key, value, position, lifetime, usedAt };
     this.entries.set(key, entry);
     this.#countEvictable(entry, 1);
+    if (hasDeadline(entry)) this.#addDeadline(entry);
     this.recordDeadline(entry.lifetime);
     if (entry.lifetime !== undefined) onTimed(key, entry.lifetime);
     return entry;
