@@ -1,4 +1,4 @@
-// Written against version 0.2.0. Later versions must compile and run it unchanged.
+// Written against version 0.2.0. It has the upgrade step of 0.13.0 for /metrics.
 import { match } from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";

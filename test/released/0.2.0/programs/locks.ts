@@ -1,5 +1,5 @@
-// Written against version 0.2.0. Later versions must compile and run it unchanged.
-import { deepEqual, equal, ok } from "node:assert/strict";
+// Written against version 0.2.0, with the upgrade step of 0.13.0 for a write under a lost lock.
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineLocks, defineMap, type Lease, Network } from "mosaik";
 
 const network = await Network.create("orders", { listen: "127.0.0.1:0", logger: false });
@@ -13,7 +13,7 @@ equal(await locks.tryAcquire("o-1"), undefined);
 await states.set("o-1", "paid", { lease: first });
 await first.release();
 equal(first.isHeld, false);
-equal((await states.set("o-1", "shipped", { lease: first })).result, false);
+await rejects(states.set("o-1", "shipped", { lease: first }), { code: "lease-lost" });
 
 const token: number = await locks.run("o-1", async (lease) => {
   await states.set("o-1", "shipped", { lease });
