@@ -42,7 +42,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
   });
 
   for (const [page, output] of [
-    ["docs/guides/locks.md", /^true \d+$/],
+    ["docs/guides/locks.md", /^\d+$/],
     ["docs/guides/sqlite.md", /^\[ \{ item: 'tea' \} \]$/],
   ] as const) {
     it(`the first example of ${page}`, async () => {
