@@ -103,5 +103,4 @@ export {
   type TicketValidator,
 } from "./options/index.ts";
 export { type PeerDirectory, RELAY_WAIT_MS } from "./peer-directory.ts";
-export { PROBE_FRAME, PROBE_PROTOCOL } from "./round-trips/index.ts";
-export { DEFAULT_SETTINGS, type DiscoverySettings } from "./settings.ts";
+export { PROBE_PROTOCOL } from "./round-trips/index.ts";

@@ -13,5 +13,4 @@
  */
 
 export { CircuitProvider } from "./circuit-provider.ts";
-export { RELAY_PROTOCOL } from "./messages.ts";
 export type { RelayServer } from "./relay-server.ts";

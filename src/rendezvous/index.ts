@@ -12,8 +12,8 @@ import type { OpenRendezvous, RendezvousItem } from "../discovery/index.ts";
 import { type SearchCode, SearchPerSecret } from "./search-per-secret.ts";
 import type { Searcher } from "./types.ts";
 
-export { keyOf, type SearchCode } from "./search-per-secret.ts";
-export type { Announcement, RendezvousHost, Searcher, SearchOptions } from "./types.ts";
+export { keyOf } from "./search-per-secret.ts";
+export type { Searcher, SearchOptions } from "./types.ts";
 
 export type LoadSearch = (kind: RendezvousItem["kind"]) => Promise<SearchCode>;
 

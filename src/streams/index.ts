@@ -31,14 +31,8 @@ export {
   runtimeOf,
   type StreamRuntime,
 } from "./define.ts";
-export {
-  BatchBufferPool,
-  ConsumerQueue,
-  StreamDecoder,
-  type SubstreamProgress,
-  ValueBatchWriter,
-} from "./delivery/index.ts";
-export { encodeAccept, encodeHelloPayload, OUR_SECTIONS, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
+export { BatchBufferPool, ConsumerQueue, ValueBatchWriter } from "./delivery/index.ts";
+export { encodeAccept, OUR_SECTIONS, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 export { StreamRegistry, type StreamsOptions } from "./registry.ts";
 export { SendQueue } from "./send-queue.ts";
 export { ReaderStall } from "./stream-stalls.ts";

@@ -16,13 +16,4 @@ export type {
 } from "./messages.ts";
 export { validTraceContext } from "./trace-context.ts";
 export { traceHandler, traceInContext } from "./trace-handler.ts";
-export {
-  addTracer,
-  callTracer,
-  commandTracer,
-  handlerTracer,
-  jobTracer,
-  type Span,
-  sendTracer,
-  type Tracer,
-} from "./tracer.ts";
+export { addTracer, callTracer, commandTracer, handlerTracer, jobTracer, type Span, sendTracer } from "./tracer.ts";

@@ -20,7 +20,6 @@ export {
   parsePeerAddress,
 } from "./address.ts";
 export { ConfigMismatchReporter } from "./config-mismatch-reporter.ts";
-export type { TransportLimits } from "./connection-limits.ts";
 export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
 export { provesIdAt } from "./dial-back.ts";
 export { isProofOfEnd } from "./dial-helpers.ts";
@@ -36,18 +35,17 @@ export {
   type PunchEvents,
   type RelayPunching,
 } from "./endpoint-types.ts";
-export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
+export { MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions, SharedLink } from "./memory/network-conditions.ts";
 export { SERVICE_CARRIER } from "./multiplexer/carrier-kinds.ts";
-export { isPunched, TOKEN_BYTES } from "./relay-splices.ts";
+export { isPunched } from "./relay-splices.ts";
 export { tlsTransport } from "./tls/transport.ts";
 export {
   type Address,
   type Circuit,
   type Connection,
   DialError,
-  type DialFailure,
   type PeerAddress,
   type Protocol,
   RelayFull,

@@ -3,7 +3,6 @@
  * and `RemoteSender` sends the steps that write. Nothing here knows HTTP or JSON. See docs/internals/gateway.md.
  */
 
-export type { WatchType } from "../remote-methods.ts";
 export { SESSION } from "../state/index.ts";
 export {
   type CallContext,
@@ -11,7 +10,6 @@ export {
   checkAllowed,
   checkArity,
   optionsOf,
-  type Permissions,
   quoted,
   type RemoteAnswer,
   type RemoteCall,

@@ -4,9 +4,9 @@
  */
 
 export { BatchBufferPool } from "./batch-buffer-pool.ts";
-export { ConsumerQueue, type OutgoingLink, type QueueLimits } from "./consumer-queue.ts";
+export { ConsumerQueue } from "./consumer-queue.ts";
 export { EarlyValues } from "./early-values.ts";
 export { Fanout, type Subscriber, type ValueFunctions } from "./fanout.ts";
 export { Inbox } from "./inbox.ts";
-export { InvalidValue, SavedProgress, StreamDecoder, type SubstreamProgress } from "./stream-decoder.ts";
+export { InvalidValue, SavedProgress, StreamDecoder } from "./stream-decoder.ts";
 export { ValueBatchWriter } from "./value-batch.ts";

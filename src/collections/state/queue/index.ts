@@ -19,7 +19,6 @@ export {
   backlogBytesLeft,
   backlogBytesMax,
   bulkBytesMax,
-  bulkQueueBytesMax,
   type FullBacklog,
   newJobBytes,
   QUEUE_BYTES,
