@@ -14,7 +14,6 @@ const reportedProblem = object({
   sinceMs: number,
 });
 
-export type CollectionReport = ReturnType<typeof collectionReport>;
 const collectionReport = object({
   name: text,
   /** The kind of collection, such as `map`, `priority-queue` or `locks`. */

@@ -124,7 +124,6 @@ export class GroupInvariants implements GroupMonitor {
   readonly #voters = new Map<IncarnationId, EntryFact>();
   #areRivalsAllowed = false;
   #leaderships = 0;
-  #commits = 0;
   #restores = 0;
   #compactions = 0;
 
@@ -200,10 +199,6 @@ export class GroupInvariants implements GroupMonitor {
   /** The number of leaders until now, in all groups. */
   get leaderships(): number {
     return this.#leaderships;
-  }
-  /** The number of commits that members learned of. An entry counts once for each member. */
-  get commits(): number {
-    return this.#commits;
   }
 
   /** The number of logs that another member's snapshot replaced, and of logs that were compacted. */
@@ -324,7 +319,6 @@ export class GroupInvariants implements GroupMonitor {
             `${this.#memberName(source)} committed entry ${i}, which it does not hold`,
           );
         }
-        this.#commits++;
         this.#reportVoterCountChange(source, fact);
         this.#raftInvariantsOf(source).onCommit(source.member, term, fact);
       }

@@ -1,5 +1,5 @@
 import { type Channel, channel } from "node:diagnostics_channel";
-import { CapturedContext, deferred } from "../env/index.ts";
+import { deferred } from "../env/index.ts";
 import type { AddTrace, CallTrace, CommandTrace, HandlerTrace, JobTrace, SendTrace, TraceMessage } from "./messages.ts";
 
 /** One traced operation. Only the first call of `succeed` or `fail` counts. */
@@ -59,16 +59,6 @@ export class Tracer<M extends TraceMessage> {
         this.#end.publish(message);
       }
     }) as R;
-  }
-
-  /**
-   * Binds deferred work to the current async context while there are subscribers, so that they attribute it to the
-   * right caller.
-   */
-  keepContext<R>(work: () => R): () => R {
-    if (!this.isActive) return work;
-    const context = new CapturedContext();
-    return () => context.run(work);
   }
 
   /**

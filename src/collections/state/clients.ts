@@ -42,9 +42,6 @@ export class Clients {
     this.#keptBytes += bytes;
   };
 
-  get size(): number {
-    return this.#clients.size;
-  }
   get all(): Iterable<Client> {
     return this.#clients.values();
   }

@@ -9,10 +9,6 @@ export interface TimedEvent {
 export class EventQueue<E extends TimedEvent> {
   readonly #heap: E[] = [];
 
-  get size(): number {
-    return this.#heap.length;
-  }
-
   /** The event that is due first. */
   get first(): E | undefined {
     return this.#heap[0];

@@ -95,7 +95,7 @@ test("a run is `stalled` if no events are left, or if it never ends", async () =
   );
 });
 
-test("what the story, an event or a hook throws ends the run", async () => {
+test("what the story or an event throws ends the run", async () => {
   const boom = new Error("boom");
   await rejects(
     new VirtualWorld({ seed: 1 }).run(() => Promise.reject(boom)),
@@ -112,16 +112,6 @@ test("what the story, an event or a hook throws ends the run", async () => {
     boom,
   );
   equal(thrower.nowUs, 1_000);
-  const hooked = new VirtualWorld({ seed: 1 });
-  hooked.afterEvent(() => {
-    if (hooked.nowUs === 3_000) throw boom;
-  });
-  await rejects(
-    hooked.run(async () => {
-      for (;;) await sleepOn(hooked, 1);
-    }),
-    boom,
-  );
 });
 
 test("a paused node's timers wait; a crashed node's never come", async () => {

@@ -54,7 +54,6 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
   readonly #queue = new EventQueue<Event>();
   readonly #nodes = new Map<string, VirtualNode>();
   readonly #options: VirtualWorldOptions;
-  readonly #hooks: (() => void)[] = [];
   #nowUs = 0;
   #sequence = 0;
   #events = 0;
@@ -94,11 +93,6 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     return this.node(name).env;
   }
 
-  /** Calls `hook` after each event and all its microtasks. An exception of the hook ends the run. */
-  afterEvent(hook: () => void): void {
-    this.#hooks.push(hook);
-  }
-
   /** Ends the run with this cause after the present event. Only the first cause is kept. */
   fail(cause: unknown): void {
     if (this.#end === undefined || this.#end === "settled") this.#end = { cause };
@@ -116,7 +110,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
    * Runs the story, and every event that it causes, until its promise settles. Events that are pending then wait for
    * the next `run`.
    *
-   * @throws the story's own error; the error of a hook, or the cause given to `fail`; SimulationError
+   * @throws the story's own error; the cause given to `fail`; SimulationError
    */
   async run<T>(story: () => Promise<T>): Promise<T> {
     assert(this.#onEnd === undefined, "a world runs one story at a time");
@@ -234,12 +228,6 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     if (!this.#isInEvent) return;
     this.#isInEvent = false;
     checkCryptoJobs();
-    if (this.#end !== undefined && this.#end !== "settled") return;
-    try {
-      for (const hook of this.#hooks) hook();
-    } catch (cause) {
-      this.fail(cause);
-    }
   }
 
   #endBatch(): void {

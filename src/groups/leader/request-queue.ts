@@ -28,9 +28,6 @@ export class RequestQueue {
   get count(): number {
     return this.#count;
   }
-  get bytes(): number {
-    return this.#bytes;
-  }
 
   has(session: SessionIndex): boolean {
     return this.#waiting.has(session);

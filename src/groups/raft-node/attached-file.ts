@@ -87,10 +87,6 @@ export class AttachedFile {
     return this.#file.blocker;
   }
 
-  get isOverfull(): boolean {
-    return this.#file.isOverfull;
-  }
-
   get isOverloaded(): boolean {
     return this.#file.isOverloaded;
   }

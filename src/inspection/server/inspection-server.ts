@@ -87,11 +87,6 @@ export class InspectionServer {
     this.#gate = new InspectorGate(options);
   }
 
-  /** The number of open links of admitted inspectors. */
-  get size(): number {
-    return this.#inspectors.size;
-  }
-
   /** Registers the protocol. Must be called before the endpoint listens. */
   offer(endpoint: Endpoint): void {
     endpoint.handle(INSPECTION_PROTOCOL, {

@@ -100,9 +100,6 @@ export class RecordReader {
     this.#at = from;
     this.#end = to;
   }
-  get position(): number {
-    return this.#at;
-  }
   get isAtEnd(): boolean {
     return this.#at === this.#end;
   }

@@ -35,13 +35,6 @@ export class ByteQueue {
     return taken;
   }
 
-  clear(): void {
-    this.#chunks = [];
-    this.#first = 0;
-    this.#offset = 0;
-    this.#length = 0;
-  }
-
   #dropFirstChunk(): void {
     this.#first++;
     this.#offset = 0;
