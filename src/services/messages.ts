@@ -3,7 +3,7 @@ import type { UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { ByteReader, ByteWriter, DecodeError, inlineMessagePack, type Link, memoryOfLastValue } from "../wire/index.ts";
 
-/** The protocol of the link between a client and a server. The client dials. Since 0.3.0. */
+/** The protocol of the link between a client and a server. The client dials. */
 export const SERVICE_PROTOCOL = "mosaik/service/1";
 /** The only kind of frame. It holds one or more messages. */
 export const SERVICE_FRAME = 16;

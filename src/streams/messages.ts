@@ -29,13 +29,13 @@ export const STREAM_FRAME = {
   reading: 128,
 } as const;
 
-/** Sections in the hello of a link, from both ends. Since 0.2.0. */
+/** Sections in the hello of a link, from both ends. */
 const SECTION = {
   /** The highest form of values that this peer reads (varint). Later versions append more. */
   abilities: 16,
   /** The criteria of a consumer, in form 2 of values. The payload of the hello has no criteria then. */
   criteria: 17,
-  /** Since 0.9.0. A `ConsumerHistory`: the wait (varint) and the token (bytes). Later versions may append fields. */
+  /** A `ConsumerHistory`: the wait (varint) and the token (bytes). Later versions may append fields. */
   history: 18,
 } as const;
 

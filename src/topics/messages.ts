@@ -4,7 +4,7 @@ import { STREAM_FRAME } from "../streams/index.ts";
 import { ByteReader, ByteWriter } from "../wire/index.ts";
 import type { Selector } from "./channel-index.ts";
 
-// Since 0.5.0. Later versions may append fields to the hello and to every frame but `values`.
+// Later versions may append fields to the hello and to every frame but `values`.
 
 /** The protocol of the link between two nodes that have opened a topic. */
 export const TOPIC_PROTOCOL = "mosaik/topic/1";
@@ -19,7 +19,7 @@ export const TOPIC_FRAME = {
   confirm: 19,
   /** Frames of this kind and above are skipped by peers that do not know them. */
   skippable: STREAM_FRAME.skippable,
-  /** The last `Sequence` of interests whose messages may have been dropped. Since 0.6.0. */
+  /** The last `Sequence` of interests whose messages may have been dropped. */
   sequences: STREAM_FRAME.skippable,
 } as const;
 

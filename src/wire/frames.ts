@@ -12,7 +12,7 @@ export const FRAME_HEADER_BYTES = 6;
 /** Bytes of version and kind, which the length includes. */
 const COUNTED_BYTES = 2;
 
-/** The link's built-in frame kinds. Protocol kinds start at `first`. Only paced links use 5 to 7, since 0.10.0. */
+/** The link's built-in frame kinds. Protocol kinds start at `first`. Only paced links use 5 to 7. */
 export const KIND = {
   hello: 0,
   close: 1,

@@ -13,9 +13,8 @@ export const TYPE = {
   clientCount: 11,
   clientAck: 12,
   namespaceClosed: 13,
-  /** Since 0.3.0: the reply to a request for a namespace that the server does not have. */
+  /** The reply to a request for a namespace that the server does not have. */
   noNamespace: 64,
-  /** Since 0.3.0. */
   serverClosed: 65,
 } as const;
 

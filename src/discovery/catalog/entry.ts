@@ -25,29 +25,25 @@ const FORM = 1;
 const ENTRY_DOMAIN = "mosaik/entry/1";
 const DEPARTURE_DOMAIN = "mosaik/departure/1";
 const SECTIONS_MAX = 16;
-/** Since 0.2.0. The section with the node's name. Later versions may append fields to the text. */
+/** The section with the node's name. Later versions may append fields to the text. */
 const SECTION_NAME = 1;
 /**
- * Since 0.3.0. The section with the ids of the services that the node serves, and from 0.4.0 a byte of flags. Later
- * versions may append fields.
+ * The section with the ids of the services that the node serves, and a byte of flags. Later versions may append fields.
  */
 const SECTION_SERVICES = 2;
 const MULTIPLEXES_SERVICES = 1;
-/** Since 0.3.0. An empty section that marks a relay. Later versions may add fields. */
+/** An empty section that marks a relay. Later versions may add fields. */
 const SECTION_IS_RELAY = 3;
-/** Since 0.3.0. The section with the ids of the node's relays. Later versions may append fields to the list. */
+/** The section with the ids of the node's relays. Later versions may append fields to the list. */
 const SECTION_RELAYS = 4;
 /**
- * Since 0.9.0. The section with the ids of the streams that the node consumes, then the number of consumers of each.
- * Later versions may append fields.
+ * The section with the ids of the streams that the node consumes, then the number of consumers of each. Later versions
+ * may append fields.
  */
 const SECTION_CONSUMERS = 5;
-/** Since 0.9.0. The section with the ids of `passiveGroups`. Later versions may append fields to the list. */
+/** The section with the ids of `passiveGroups`. Later versions may append fields to the list. */
 const SECTION_PASSIVE_GROUPS = 6;
-/**
- * Since 0.10.0. The section with `unjoinedStores`, as a list of 32-bit numbers. Later versions may append fields to the
- * list.
- */
+/** The section with `unjoinedStores`, as a list of 32-bit numbers. Later versions may append fields to the list. */
 const SECTION_UNJOINED_STORES = 7;
 const PREFIX_DIGITS = 8;
 

@@ -9,7 +9,7 @@ type Context = Pick<MemberContext, "env" | "logger" | "connections" | "roles" | 
 /**
  * Warns about a group that has only two members that may vote, because a single failure can stop it.
  *
- * This is not a `Problem`: health checks expect a working group to have none, and the 0.2.0 CLI fails on unknown codes.
+ * This is not a `Problem`: health checks expect a working group to have none.
  */
 export class TwoVoterWarning {
   readonly #context: Context & { readonly group: string };

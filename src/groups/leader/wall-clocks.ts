@@ -39,10 +39,7 @@ export class WallClocks {
     return times[Math.floor(voters.length / 2)] ?? 0;
   }
 
-  /**
-   * The members that are due a new report. One that has sent none has no use for it, and would wake up for it if it
-   * runs 0.8.0.
-   */
+  /** The members that are due a new report. One that has sent none has no use for it. */
   takeDue(): MemberConnection[] {
     const atMs = this.#clock.monotonicMs();
     const offsetMs = this.#clock.wallMs() - atMs;

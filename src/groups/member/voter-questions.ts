@@ -18,7 +18,7 @@ export interface QuestionHandler {
  * commands, so an answer is true of some position in this incarnation's log, but not necessarily the latest.
  *
  * A question goes to all connected voters, because the answer of one may be queued behind the log that it sends.
- * Neither side keeps any state, so there can be any number of answers, in any order. Members before 0.10.0 send none.
+ * Neither side keeps any state, so there can be any number of answers, in any order.
  */
 export class VoterQuestions {
   handler: QuestionHandler | undefined;

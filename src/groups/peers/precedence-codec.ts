@@ -9,7 +9,7 @@ export interface GaveWay {
   readonly into: IncarnationId;
 }
 
-/** The part of a status that decides between two incarnations of a group. Since 0.5.0. */
+/** The part of a status that decides between two incarnations of a group. */
 export interface PrecedenceStatus {
   /** The least age that its incarnation can have. A change alone causes no status. */
   readonly ageMs: number;

@@ -42,8 +42,7 @@ export function encodeRecord({ peer, version, wallMs, isRelay, isWithdrawn, addr
 }
 
 /**
- * Since 0.3.0. Skips unknown flags, unknown kinds of addresses and trailing fields. Any other change needs new slot
- * keys.
+ * Skips unknown flags, unknown kinds of addresses and trailing fields. Any other change needs new slot keys.
  *
  * @throws DecodeError
  */

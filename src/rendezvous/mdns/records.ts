@@ -4,7 +4,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { HostAndPort } from "../../transport/index.ts";
 import { isSameName } from "./packets.ts";
 
-/** Since 0.3.0. Unknown records and TXT keys are skipped, so a new hash needs a new TXT key. */
+/** Unknown records and TXT keys are skipped, so a new hash needs a new TXT key. */
 const SERVICE = "_mosaik._tcp.local";
 /** Browsers ask for this name to list the service types (RFC 6763, section 9). */
 export const SERVICE_TYPES = "_services._dns-sd._udp.local";

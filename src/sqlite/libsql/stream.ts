@@ -202,7 +202,7 @@ export class Stream implements StepRunner {
   /**
    * Runs a transaction of `mosaik sql` as one write. In libsql's own `batch`, the steps and results of short statements
    * take several times the size of their SQL, so here a statement is a string, and a result without columns is its
-   * number of changes. Since 0.8.0.
+   * number of changes.
    */
   async #runCompactBatch(statements: readonly unknown[]): Promise<string> {
     if (!statements.every((sql) => typeof sql === "string")) throw malformed("`statements` must hold only strings");

@@ -1,7 +1,6 @@
 import { ByteReader, ByteWriter, FRAME_HEADER_BYTES, writeFrameHeader } from "../../wire/index.ts";
 import type { Protocol } from "../types.ts";
 
-/** Since 0.2.0. */
 export const CARRIER_PROTOCOL: Protocol = "mosaik/carrier/1";
 
 /**
