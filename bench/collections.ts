@@ -1,5 +1,5 @@
 /** Compares collections with the usual alternatives: Redis, Redlock and etcd. */
-import { type Case, isChosen, measure, type Plan, type Row, warmUpMs } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, warmUpByTime, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedSide, keyedGroup, type Role, startPeers } from "./keyed-sides.ts";
 import { eventLoop, join, memory } from "./keyed-size.ts";
@@ -143,13 +143,14 @@ async function* compare(
   const group = await keyedGroup(hosts, persistence);
   const sides = [group, ...peers.values()];
   try {
-    for (const side of sides) await prepare(side, plan);
+    await prepare(sides, plan);
     for (const operation of operations) {
       const compared = [...peers].filter(
         ([name]) => plan.otherBuild !== undefined || namesOf(operation).includes(name),
       );
       if (compared.length === 0) continue;
-      for (const side of [group, ...compared.map(([, peer]) => peer)]) await warmUp(side, operation, plan);
+      const measured = [group, ...compared.map(([, peer]) => peer)];
+      await warmUpByTime(measured, warmUpMs(plan) / 4, (side, ms) => warmUp(side, operation, ms));
       for (const what of casesOf(operation, persistence, plan, group, compared)) {
         await what.ours(); // to warm up
         await what.peer();
@@ -175,16 +176,22 @@ async function peersOf(
   return new Map([[otherBuild.name, { ...group, name: otherBuild.name }]]);
 }
 
-async function prepare({ clients, watcher }: KeyedSide, plan: Plan): Promise<void> {
-  for (const client of new Set(Object.values(clients))) await client.call("warmUp", WARM_UP_IN_FLIGHT, warmUpMs(plan));
-  await watcher?.call("watch");
+async function prepare(sides: readonly KeyedSide[], plan: Plan): Promise<void> {
+  const writers = sides.flatMap(({ clients }) => [...new Set(Object.values(clients))]);
+  for (const writer of writers) await writer.call("writeKeys");
+  await warmUpByTime(writers, warmUpMs(plan), (writer, ms) => writer.call("sets", WARM_UP_IN_FLIGHT, ms));
+  for (const { watcher } of sides) await watcher?.call("watch");
 }
 
 /** `prepare` only warms up `set` and the code below it, so every other operation gets a shorter run for its own code. */
-async function warmUp({ clients }: KeyedSide, { call, roles, writeShare }: Operation, plan: Plan): Promise<void> {
+async function warmUp(
+  { clients }: KeyedSide,
+  { call, roles, writeShare }: Operation,
+  durationMs: number,
+): Promise<void> {
   if (call === "sets" || call === "publishTimes") return;
   for (const client of new Set(roles.map((role) => clients[role]))) {
-    await client.call(call, WARM_UP_IN_FLIGHT, warmUpMs(plan) / 4, writeShare);
+    await client.call(call, WARM_UP_IN_FLIGHT, durationMs, writeShare);
   }
 }
 
@@ -196,8 +203,10 @@ function casesOf(
   peers: readonly (readonly [name: string, side: KeyedSide])[],
 ): Case[] {
   const durationMs = isQuick ? 200 : 800;
+  // An undefined argument would arrive as null, which a lone operation takes for a count of zero.
+  const share = writeShare === undefined ? [] : [writeShare];
   const figureOf = async ({ clients, watcher }: KeyedSide, role: Role): Promise<number> => {
-    if (call !== "publishTimes") return clients[role].call(call, inFlight, durationMs, writeShare);
+    if (call !== "publishTimes") return clients[role].call(call, inFlight, durationMs, ...share);
     return (watcher as Part).call("delayUntil", await clients[role].call(call, durationMs));
   };
   const figure =
@@ -224,7 +233,7 @@ function casesOf(
 /** The same keys are written in a hundred maps, and in one. */
 async function* hundredMaps(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const group = await keyedGroup(hosts, "memory");
-  await prepare(group, plan);
+  await prepare([group], plan);
   const { leader } = group.clients;
   const rateIn = (maps: number): Promise<number> => leader.call("setsIn", maps, 256, plan.isQuick ? 200 : 800);
   const what: Case = {

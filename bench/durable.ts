@@ -1,6 +1,16 @@
 /** Measures durable 256-byte writes and linearizable reads on three processes, compared with etcd and a raw round trip. */
 import { type EtcdGo, startEtcdGo } from "./etcd.ts";
-import { type Case, isChosen, type Meter, measure, type Plan, type Row, type Target, warmUpMs } from "./harness.ts";
+import {
+  type Case,
+  isChosen,
+  type Meter,
+  measure,
+  type Plan,
+  type Row,
+  type Target,
+  warmUpByTime,
+  warmUpMs,
+} from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { ETCD_GO, ifAvailable, RAW_TLS, rawPingPong } from "./peers.ts";
 import { meterOf } from "./processor.ts";
@@ -48,12 +58,14 @@ async function* run(operation: Operation, plan: Plan, hosts: Hosts): AsyncGenera
   const group = await durableGroup(hosts);
   try {
     // Reads need some earlier writes, so that there is something to read.
-    for (const { leader, follower } of peers.other === undefined ? [group] : [group, peers.other]) {
-      for (const side of [leader, follower]) await side.call("puts", WARM_UP_IN_FLIGHT, warmUpMs(plan));
-    }
-    await etcdGo?.client.call("puts", "leader", WARM_UP_IN_FLIGHT, warmUpMs(plan));
-    await peers.etcd?.client.call("puts", WARM_UP_IN_FLIGHT, warmUpMs(plan));
-    if (peers.raw !== undefined) await rawPingPong(peers.raw, warmUpMs(plan));
+    const warmUps = [
+      ...[group.leader, peers.other?.leader, group.follower, peers.other?.follower, peers.etcd?.client].map(
+        (writer) => async (ms: number) => writer?.call("puts", WARM_UP_IN_FLIGHT, ms),
+      ),
+      async (ms: number) => etcdGo?.client.call("puts", "leader", WARM_UP_IN_FLIGHT, ms),
+      async (ms: number) => peers.raw && rawPingPong(peers.raw, ms),
+    ];
+    await warmUpByTime(warmUps, warmUpMs(plan), (warmUp, ms) => warmUp(ms));
     for (const what of cases(operation, plan, peers, group)) {
       if (!isChosen(plan, what.case)) continue;
       await what.ours(); // to warm up

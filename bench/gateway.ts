@@ -13,6 +13,8 @@ import {
   WARMTHS,
   type Warmth,
   WrongResult,
+  warmUpByCount,
+  warmUpByTime,
   warmUpMs,
 } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
@@ -102,7 +104,7 @@ async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence, name
         : { ...(await startGateways(otherBuild.hosts, persistence)), name };
     if (peer === undefined) return;
     for (const warmth of WARMTHS) {
-      if (warmth === "warm" && casesOf(warmth).length > 0) for (const side of [ours, peer]) await warmUp(side, plan);
+      if (warmth === "warm" && casesOf(warmth).length > 0) await warmUpByTime([ours, peer], warmUpMs(plan), warmUp);
       for (const operation of casesOf(warmth)) {
         const [metric, ratio] = [`${operation.metric}, ${persistence}`, operation.floors[name]];
         const target = ratio === undefined || warmth === "cold" ? undefined : { ratio };
@@ -142,9 +144,9 @@ async function startPeer(name: string, hosts: Hosts, group: KeyedGroup): Promise
   return { name: etcd.name.replace(/\+.*/, "JSON API"), client, meter, isHttp: true, stop: etcd.stop };
 }
 
-async function warmUp({ client, isHttp }: Side, plan: Plan): Promise<void> {
+async function warmUp({ client, isHttp }: Side, durationMs: number): Promise<void> {
   if (isHttp) await client.call("use", CLIENTS);
-  await client.call("warmUp", CLIENTS, warmUpMs(plan));
+  await client.call("sets", CLIENTS, durationMs);
 }
 
 /** Warms up both sides for the operation. */
@@ -160,10 +162,10 @@ async function caseOf(
     inFlight === 1 ? client.call(call, 1, UNTIMED_MS, count) : client.call(call, inFlight, durationMs);
   for (const side of [ours, peer]) {
     if (side.isHttp) await side.client.call("use", clients);
-    // This only writes the keys.
-    if (call === "gets" && warmth === "cold") await side.client.call("warmUp", 1, 0);
-    await run(side, warmUpMs(plan) / 4, counts.warmUp);
+    if (call === "gets") await side.client.call("writeKeys");
   }
+  if (inFlight === 1) await warmUpByCount([ours, peer], counts.warmUp, (side, count) => run(side, UNTIMED_MS, count));
+  else await warmUpByTime([ours, peer], warmUpMs(plan) / 4, (side, ms) => run(side, ms, 0));
   const figureOf = (side: Side) => run(side, plan.isQuick ? 200 : 800, counts.sample);
   return {
     ...{ bench: "gateway", case: caseName(operation.case, warmth), peerName: peer.name, layout: "processes" },

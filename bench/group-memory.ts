@@ -11,6 +11,7 @@ import {
   type Row,
   type Target,
   WrongResult,
+  warmUpByTime,
   warmUpMs,
 } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
@@ -22,11 +23,14 @@ const MANY = 1_000;
 const MANY_IN_FLIGHT = 4;
 const WARM_UP_IN_FLIGHT = 64;
 
-type Role = "leader" | "follower";
+const ROLES = ["leader", "follower"] as const;
 
-/** A group of three that is warm, with one member for each role. */
+type Role = (typeof ROLES)[number];
+
+/** A group of three, with one member for each role. */
 interface Group extends Record<Role, Part> {
   readonly cluster: Cluster;
+  warmUp(role: Role, durationMs: number): Promise<unknown>;
 }
 
 /** The peer of our figures. */
@@ -35,6 +39,7 @@ interface Peer {
   readonly meter: Meter;
   /** Measures the same operation in a group of another build, or the raw round trip in the operation's unit. */
   measure(role: Role, operation: Operation): Promise<number>;
+  warmUp(role: Role, durationMs: number): Promise<unknown>;
   close(): Promise<void>;
 }
 
@@ -46,11 +51,12 @@ interface Operation extends Pick<Case, "case" | "metric" | "unit" | "better"> {
 
 export async function* groupMemory(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   for (const layout of plan.layouts) {
-    const group = await warmGroup(plan, hosts, layout);
+    const group = await startGroup(hosts, layout);
     const peer = await (plan.otherBuild === undefined
       ? rawPeer(plan, hosts, layout)
-      : groupPeer(plan, plan.otherBuild, layout));
-    for (const role of ["leader", "follower"] as const) {
+      : groupPeer(plan.otherBuild, layout));
+    for (const role of ROLES) await warmUpByTime([group, peer], warmUpMs(plan), (side, ms) => side.warmUp(role, ms));
+    for (const role of ROLES) {
       for (const operation of operations(plan)) {
         if (!isChosen(plan, operation.case)) continue;
         const what: Case = {
@@ -119,12 +125,11 @@ function sampleMs(isQuick: boolean): number {
   return isQuick ? 150 : 400;
 }
 
-async function warmGroup(plan: Plan, hosts: Hosts, layout: Layout): Promise<Group> {
+async function startGroup(hosts: Hosts, layout: Layout): Promise<Group> {
   const cluster = await makeCluster(hosts.places(MEMBERS, layout));
   const { leader, followers } = await rolesOf(cluster);
-  const [follower] = followers as [Part];
-  for (const member of [leader, follower]) await member.call("inFlight", WARM_UP_IN_FLIGHT, warmUpMs(plan));
-  return { cluster, leader, follower };
+  const members = { leader, follower: (followers as [Part])[0] };
+  return { cluster, ...members, warmUp: (role, ms) => members[role].call("inFlight", WARM_UP_IN_FLIGHT, ms) };
 }
 
 async function endGroup({ cluster }: Group): Promise<void> {
@@ -134,7 +139,6 @@ async function endGroup({ cluster }: Group): Promise<void> {
 
 async function rawPeer(plan: Plan, hosts: Hosts, layout: Layout): Promise<Peer> {
   const raw = await rawPair(hosts, layout);
-  await rawPingPong(raw, warmUpMs(plan));
   return {
     name: `${RAW_TLS} ping-pong`,
     meter: raw.meter,
@@ -142,16 +146,18 @@ async function rawPeer(plan: Plan, hosts: Hosts, layout: Layout): Promise<Peer> 
       const us = await rawPingPong(raw, sampleMs(plan.isQuick) / 2);
       return unit === "us" ? us : 1_000_000 / us;
     },
+    warmUp: (_, ms) => rawPingPong(raw, ms / ROLES.length),
     close: async () => {},
   };
 }
 
-async function groupPeer(plan: Plan, { name, hosts }: OtherBuild, layout: Layout): Promise<Peer> {
-  const group = await warmGroup(plan, hosts, layout);
+async function groupPeer({ name, hosts }: OtherBuild, layout: Layout): Promise<Peer> {
+  const group = await startGroup(hosts, layout);
   return {
     name,
     meter: meterOf(group.cluster.members),
     measure: (role, operation) => operation.run(group[role]),
+    warmUp: group.warmUp,
     close: async () => {
       await endGroup(group);
       await hosts.stop();

@@ -106,7 +106,7 @@ async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence): Asy
   let group: JobSide | undefined;
   try {
     group = await startJobGroup(hosts, persistence, MAX_BYTES);
-    for (const side of [group, peer]) await warmUp(side, plan);
+    await warmUp([group, peer], plan);
     const sampleMs = plan.isQuick ? 100 : SAMPLE_MS;
     for (const one of cases) {
       const [floor, goal] = (otherBuild === undefined ? one.ratios?.[persistence] : undefined) ?? [];
@@ -133,14 +133,16 @@ async function* compare(plan: Plan, hosts: Hosts, persistence: Persistence): Asy
   }
 }
 
-/** Runs every path with many jobs in flight. */
-async function warmUp(side: JobSide, plan: Plan): Promise<void> {
+/** Runs every path with many jobs in flight, on one side after the other. */
+async function warmUp(sides: readonly JobSide[], plan: Plan): Promise<void> {
   const count = plan.isQuick ? 200 : 2_000;
-  for (const endMs = performance.now() + warmUpMs(plan); performance.now() < endMs; ) {
-    await side.add("addSingly", count, 64);
-    await side.work(count, 10);
-    await side.fill(2 * count);
-    await side.work(2 * count, 100);
+  for (const endMs = performance.now() + sides.length * warmUpMs(plan); performance.now() < endMs; ) {
+    for (const side of sides) {
+      await side.add("addSingly", count, 64);
+      await side.work(count, 10);
+      await side.fill(2 * count);
+      await side.work(2 * count, 100);
+    }
   }
 }
 

@@ -1,5 +1,5 @@
 /** Calls to a service in another process, compared with NATS request/reply and with an echo over plain `node:tls`. */
-import { isChosen, measure, type Plan, type Row, WrongResult, warmUpMs } from "./harness.ts";
+import { isChosen, measure, type Plan, type Row, WrongResult, warmUpByTime, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { startNats } from "./nats.ts";
 import { ifAvailable, isWanted, MESSAGE_BYTES, NATS, RAW_TLS, rawPair } from "./peers.ts";
@@ -37,7 +37,7 @@ export async function* rpc(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
       const { client, port } = await rawPair(hosts, "processes");
       peers.push({ name: RAW_TLS, sample: sampleOf(client, port), hasTarget: false });
     }
-    for (const sample of [ours, ...peers.map((peer) => peer.sample)]) await sample(64, warmUpMs(plan));
+    await warmUpByTime([ours, ...peers.map((peer) => peer.sample)], warmUpMs(plan), (sample, ms) => sample(64, ms));
     for (const one of cases) for (const peer of peers) yield await compare(one, ours, peer, plan);
   } finally {
     await nats?.stop();

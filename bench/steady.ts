@@ -1,6 +1,6 @@
 /** Measures what a service sees: single writes at a fixed rate on disk, each timed from when it was due. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isChosen, type Plan, type Row, rowOf, WrongResult, warmUpMs } from "./harness.ts";
+import { isChosen, type Plan, type Row, rowOf, WrongResult, warmUpByTime, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedSide, keyedGroup, startPeers } from "./keyed-sides.ts";
 import { ETCD, REDIS_REPLICATED } from "./peers.ts";
@@ -62,13 +62,13 @@ export async function* steady(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const peers = await peersOf(plan, hosts);
   const sides = [await groupOf(hosts, "mosaik"), ...peers];
   try {
-    for (const { clients } of sides) {
-      const keys = plan.isQuick ? KEYS.quick : KEYS.full;
-      await clients.follower.call("prepareSteady", keys);
+    for (const { clients } of sides)
+      await clients.follower.call("prepareSteady", plan.isQuick ? KEYS.quick : KEYS.full);
+    await warmUpByTime(sides, warmUpMs(plan), async ({ clients }, ms) => {
       await clients.follower.call("startSteady", 2_000);
-      await sleep(warmUpMs(plan));
+      await sleep(ms);
       await clients.follower.call("stopSteady");
-    }
+    });
     for (const load of loads) yield* compare(load, plan, sides);
   } finally {
     for (const side of sides) await side.close();

@@ -19,9 +19,8 @@ export class Keyed extends Steady {
   #latestUs;
   #awaited;
 
-  /** Writes all keys that are read later, for so long. */
-  async warmUp(inFlight, durationMs) {
-    await rateOf(() => this.#set(), { inFlight, durationMs });
+  /** Writes all keys that are read later. */
+  async writeKeys() {
     for (let key = 0; key < KEYS; key++) await this.#set();
   }
 
