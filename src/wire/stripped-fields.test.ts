@@ -86,3 +86,25 @@ it("validates a value once more after it has learned what a schema needs, and ne
   deepEqual(sent(entries, many), many);
   ok(runs < 10);
 });
+
+it("stops trying each key of a record whose keys keep changing, and still omits the other fields", () => {
+  const scores = z.record(z.string(), Named);
+  const records: Schema<unknown>[] = [
+    scores.transform((all) => new Map(Object.entries(all))),
+    scores.transform(Object.entries),
+    z.record(z.string().toLowerCase(), Named),
+  ];
+  for (const record of records) {
+    let runs = 0;
+    const schema = z.object({ user: Named, byId: record as z.ZodType }).refine(() => ++runs);
+    const byIdOf = (page: number, user: object) =>
+      Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`User ${page}/${at}`, user]));
+    for (let page = 0; page < 20; page++) sent(schema, { user: ada, byId: byIdOf(page, ada) });
+    runs = 0;
+    const value = { user: { ...ada, token: "t" }, byId: byIdOf(20, { ...ada, token: "t" }) };
+    const kept = sent(schema, value) as typeof value;
+    deepEqual(kept.byId, byIdOf(20, { name: "ada" }));
+    deepEqual(kept.user, { name: "ada" });
+    equal(runs, 2);
+  }
+});

@@ -4,17 +4,24 @@ import { kindOf } from "./value-kinds.ts";
 
 /** A value with more names than this uses them as data, and trying each one would take quadratic time. */
 const NAMES_MAX = 256;
-/**
- * The fields that a schema has needed although its output lacks them, as when a transform renames one. Each is listed
- * by its depth and its name.
- */
-const NEEDED = new WeakMap<object, ReadonlySet<string>>();
-const NONE: ReadonlySet<string> = new Set();
+const NEEDS = new WeakMap<object, Needs>();
+const NO_NEEDS: Needs = { fields: new Map(), records: new Set() };
 /** A schema that declares a field rejects this as its value, and a schema that strips the field does not. */
 const INVALID = Symbol("invalid");
 
-interface Omission {
-  readonly keeps: (field: string) => boolean;
+/** Fields by their depth and name, each with the place of its object: that depth, and the name of its parent. */
+type Fields = ReadonlyMap<string, string>;
+
+/** What a schema has needed although its output lacks it. */
+interface Needs {
+  /** Such as those that a transform renames. */
+  readonly fields: Fields;
+  /** The places of the objects whose names are data, as in a record that becomes a `Map`. They keep every name. */
+  readonly records: ReadonlySet<string>;
+}
+
+interface Omission extends Pick<Needs, "records"> {
+  readonly keeps: (field: string, place: string) => boolean;
   /** Sets the other fields to `INVALID` instead of removing them. */
   readonly invalidates?: boolean;
 }
@@ -28,12 +35,12 @@ interface Omission {
  */
 export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value: T, output: unknown): T {
   if (schema === undefined) return value;
-  const keeping = (fields: ReadonlySet<string>, invalidates = false): T =>
-    omitMissing(value, output, { keeps: (field) => fields.has(field), invalidates }) as T;
-  const known = NEEDED.get(schema) ?? NONE;
+  const { fields: known, records } = NEEDS.get(schema) ?? NO_NEEDS;
+  const keeping = (fields: Fields, invalidates = false): T =>
+    omitMissing(value, output, { records, keeps: (field) => fields.has(field), invalidates }) as T;
   const kept = keeping(known);
   if (Object.is(kept, value)) return value;
-  const areEnough = (fields: ReadonlySet<string>, candidate = keeping(fields)): boolean => {
+  const areEnough = (fields: Fields, candidate = keeping(fields)): boolean => {
     const checked = tryValidate(schema, candidate);
     if (!checked.ok) return false;
     if (isDeepStrictEqual(checked.value, output)) {
@@ -47,28 +54,39 @@ export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value
   };
   if (areEnough(known, kept)) return kept;
 
-  const needed = new Set<string>();
-  omitMissing(value, output, { keeps: (field) => needed.add(field).has(field) });
+  const needed = new Map<string, string>();
+  omitMissing(value, output, { records, keeps: (field, place) => needed.set(field, place).has(field) });
   if (needed.size > NAMES_MAX) return value;
-  for (const field of [...needed]) {
+  for (const [field, place] of [...needed]) {
     needed.delete(field);
-    if (!areEnough(needed)) needed.add(field);
+    if (!areEnough(needed)) needed.set(field, place);
   }
-  NEEDED.set(schema, known.size > NAMES_MAX ? needed : new Set([...known, ...needed]));
+  const fields = known.size > 4 * NAMES_MAX ? needed : new Map([...known, ...needed]);
+  NEEDS.set(schema, { fields, records: new Set([...records, ...recordsAmong(fields)].slice(-NAMES_MAX)) });
   return keeping(needed);
 }
 
+/** The places that have needed so many names that they would keep bringing new ones. */
+function recordsAmong(fields: Fields): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const place of fields.values()) counts.set(place, (counts.get(place) ?? 0) + 1);
+  return [...counts].flatMap(([place, count]) => (count > NAMES_MAX ? [place] : []));
+}
+
 /** Omits the fields that `output` lacks at the same place, unless `keeps` returns true. Copies only what changes. */
-function omitMissing(given: unknown, output: unknown, omission: Omission, depth = 0): unknown {
+function omitMissing(given: unknown, output: unknown, omission: Omission, depth = 0, parent = ""): unknown {
   if (typeof given !== "object" || given === null || given === output) return given;
   if (hidesContent(output)) return given;
   const kind = kindOf(given);
-  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, Object(output), omission, depth);
+  if (kind === "record")
+    return omitFromRecord(given as Record<string, unknown>, Object(output), omission, depth, parent);
   if (kind !== "array" && kind !== "map" && kind !== "set") return given;
   const items = itemsOf(given);
   const outputs = kindOf(Object(output)) === kind ? itemsOf(output as object) : [];
   const isAligned = items.length === outputs.length;
-  const kept = items.map((item, at) => omitMissing(item, isAligned ? outputs[at] : undefined, omission, depth + 1));
+  const kept = items.map((item, at) =>
+    omitMissing(item, isAligned ? outputs[at] : undefined, omission, depth + 1, parent),
+  );
   if (kept.every((item, at) => Object.is(item, items[at]))) return given;
   if (kind === "map") return new Map(kept as [unknown, unknown][]);
   return kind === "set" ? new Set(kept) : kept;
@@ -79,13 +97,16 @@ function omitFromRecord(
   output: Record<string, unknown>,
   omission: Omission,
   depth: number,
+  parent: string,
 ): object {
+  const isData = omission.records.size > 0 && omission.records.has(`${depth} ${parent}`);
   let copy: Map<string, unknown> | undefined;
   for (const name of Object.keys(given)) {
     const item = given[name];
     const isInOutput = Object.hasOwn(output, name);
-    const isKept = isInOutput || omission.keeps(`${depth} ${name}`);
-    const kept = isKept ? omitMissing(item, isInOutput ? output[name] : undefined, omission, depth + 1) : INVALID;
+    const isKept = isInOutput || isData || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`);
+    const itemOutput = isInOutput ? output[name] : undefined;
+    const kept = isKept ? omitMissing(item, itemOutput, omission, depth + 1, isData ? "" : name) : INVALID;
     if (Object.is(kept, item)) continue;
     copy ??= new Map(Object.entries(given));
     if (isKept || omission.invalidates) copy.set(name, kept);
