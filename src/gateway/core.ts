@@ -23,7 +23,7 @@ import {
   Throttle,
   wrongCall,
 } from "../env/index.ts";
-import { groupInternalsOf, UNTIMED } from "../groups/index.ts";
+import { groupInternalsOf } from "../groups/index.ts";
 import type { SqlEndpoint } from "../operate/index.ts";
 import { CallRunner, type GatewayParts } from "./call-runner.ts";
 import { RemoteMachines } from "./machines.ts";
@@ -147,12 +147,12 @@ export class GatewayCore {
     if (expiry === undefined) await new CallRunner(this.#requireParts(), request, caller, reply).run();
     else reply.failRest(expiry);
     // Only a call that is meant to wait moves the deadline.
-    this.#countCalls(request, caller.endMs === endMs ? beginUs : UNTIMED, (index) => reply.errors?.get(index));
+    this.#countCalls(request, (index) => reply.errors?.get(index), caller.endMs === endMs ? beginUs : undefined);
     this.#send(exchange, 200, reply.text(history, this.env.clock.wallMs()));
   }
 
   /** Counts each call for its group. A gateway that is closing interrupts calls, which is not a failure. */
-  #countCalls({ calls }: Pick<RemoteRequest, "calls">, beginUs: number, errorAt: (index: number) => unknown): void {
+  #countCalls({ calls }: Pick<RemoteRequest, "calls">, errorAt: (index: number) => unknown, beginUs?: number): void {
     if (this.#closer.isClosing) return;
     const { host, machines } = this.#requireParts();
     let servedCount = 0;
@@ -162,9 +162,9 @@ export class GatewayCore {
       if (error === undefined && ofMachine === undefined) servedCount++;
       else if (error === undefined) ofMachine?.onSuccess(beginUs);
       else if (ofMachine !== undefined && method === "query") ofMachine.onQueryError(beginUs, error);
-      else (ofMachine ?? host.access.outcomes)?.onError(beginUs, error);
+      else (ofMachine ?? host.outcomes)?.onError(beginUs, error);
     }
-    if (servedCount > 0) host.access.outcomes?.onSuccess(beginUs, servedCount);
+    if (servedCount > 0) host.outcomes?.onSuccess(beginUs, servedCount);
   }
 
   async #serveSql(open: OpenRequest, route: SqlRoute, grant: Grant): Promise<void> {
@@ -235,7 +235,7 @@ export class GatewayCore {
     ) {
       const error = host.notOnline();
       // Clients retry, so they do not notice a short election.
-      if (groupInternalsOf(host.group)?.member.isInService !== true) this.#countCalls({ calls }, UNTIMED, () => error);
+      if (groupInternalsOf(host.group)?.member.isInService !== true) this.#countCalls({ calls }, () => error);
       throw error;
     }
     return {
@@ -285,7 +285,7 @@ export class GatewayCore {
   #refuse(exchange: Exchange, error: MosaikError, status = STATUS[error.code] ?? 503): void {
     // A full gateway has not read the request, so that counts as one call.
     if (error.code === "overloaded" && exchange.sql === undefined)
-      this.#parts?.host.access.outcomes?.onError(UNTIMED, error);
+      this.#parts?.host.outcomes?.onError(undefined, error);
     this.#send(
       exchange,
       status,

@@ -4,9 +4,9 @@ import {
   DRAINS_QUEUE,
   type Group,
   type GroupInternals,
+  internalCallsOf,
   isReasonLost,
   tagOf,
-  UNCOUNTED,
 } from "../../groups/index.ts";
 import { withLazyKey } from "../queue/lazy-key.ts";
 import type { QueueParts } from "../queue/options.ts";
@@ -31,7 +31,7 @@ export type EndedJob<Value, Result> = Readonly<
 
 export type Report = Job<Uint8Array, void, ReportProgress>;
 
-export interface JobReporterOptions extends GroupInternals {
+export interface JobReporterOptions extends Pick<GroupInternals, "env" | "logger" | "member"> {
   readonly from: Group<AnyMachine>;
   readonly queue: ReportQueue;
   /** The job queue as this process has defined it. */
@@ -42,7 +42,7 @@ export interface JobReporterOptions extends GroupInternals {
 const RETRY_MS = 1_000;
 /** How long a report waits for the state machine's group or for the pacer, before another member gets its turn. */
 const WAIT_MS = 5_000;
-const EXECUTE_OPTIONS = { timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true, ...UNCOUNTED } as const;
+const EXECUTE_OPTIONS = { timeoutMs: 2 * WAIT_MS, [DRAINS_QUEUE]: true } as const;
 /** Only a safety net, because `ReportWatcher` wakes the report. */
 const RECHECK_MS = 86_400_000;
 /** A report that finds too many others waiting behind throws returns after half of its age, up to this time. */
@@ -151,7 +151,7 @@ export class JobReporter {
       isRetry: progress?.failures !== undefined,
       // The job can be retried or replaced during the wait, and only its latest end is sent.
       isStale: () => signal.aborted || markOf(queue.job(id)) !== markOf(job),
-      execute: () => from.execute(command as never, { signal, ...EXECUTE_OPTIONS }),
+      execute: () => internalCallsOf(from).execute(command as never, { signal, ...EXECUTE_OPTIONS }),
     };
     return withTimeout(env, { timeoutMs: WAIT_MS, signal: stop }, (waiting) => this.#pacer.run(paced, waiting));
   }

@@ -1,5 +1,4 @@
 import { type Logger, tryWithin } from "../../env/index.ts";
-import { UNCOUNTED } from "../../groups/index.ts";
 import type { Access, Request } from "../member/access-types.ts";
 import type { CollectionsState, Operation, Precondition } from "../state/index.ts";
 import { deleteInQueue, editInQueue, type JobRecord } from "../state/queue/index.ts";
@@ -55,9 +54,7 @@ export async function eraseLeftoverReports(
   await tryWithin(access.env, { timeoutMs: Math.min(timeoutMs, WAIT_MS), signal }, async (either) => {
     while ((await access.until(nextStep, { signal: either })) === "erase") {
       // A full group, for example, must still be compacted.
-      await access
-        .write(() => requestOf(remaining()), { signal: either, ...UNCOUNTED })
-        .catch(() => (mayErase = false));
+      await access.write(() => requestOf(remaining()), { signal: either }).catch(() => (mayErase = false));
       either.throwIfAborted();
     }
   });

@@ -7,7 +7,7 @@
  * one when its job changes.
  */
 import type { Codec } from "../../wire/index.ts";
-import { type CollectionGroup, internalsOf } from "../collection-group.ts";
+import { type CollectionGroup, internalHandleOf, internalsOf } from "../collection-group.ts";
 import type { Access } from "../member/access-types.ts";
 import { defineQueue } from "../queue/define-queue.ts";
 import type { Queue } from "../queue/types.ts";
@@ -32,11 +32,11 @@ export class ReportQueue {
   readonly reports: Queue<Uint8Array, void, ReportProgress>;
 
   constructor(sender: string, group: CollectionGroup, jobs: Queue<unknown, unknown>) {
-    this.group = group;
+    this.group = internalHandleOf(group);
     this.access = accessOf(group);
     this.jobs = jobs;
     const options = { codec: ENCODED, keepDoneMs: 0, keepDoneCount: 0 };
-    this.reports = group.collection(
+    this.reports = this.group.collection(
       defineQueue<Uint8Array, void, ReportProgress>(reportQueueNameOf(sender, jobs.name), options),
     );
   }

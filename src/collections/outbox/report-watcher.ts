@@ -1,5 +1,4 @@
 import { bindContext, type Handle } from "../../env/index.ts";
-import { UNCOUNTED } from "../../groups/index.ts";
 import { QueueTask } from "../queue/task.ts";
 import type { QueueTaskHost } from "../queue/task-host.ts";
 import type { CollectionsState, ItemChange } from "../state/index.ts";
@@ -99,7 +98,7 @@ export class ReportWatcher extends QueueTask {
     }
     this.#reportProblem();
     if (stale.length > 0) return this.#wake(stale);
-    if (incomplete !== undefined) return queue.group.transaction((on) => queue.copyValue(on, incomplete), UNCOUNTED);
+    if (incomplete !== undefined) return queue.group.transaction((on) => queue.copyValue(on, incomplete));
     return reports && this.#dropBeyondCounts(state.queues.get(queue.jobs.name));
   }
 
@@ -171,7 +170,7 @@ export class ReportWatcher extends QueueTask {
         on(queue.reports).delete(job.id);
         on(queue.jobs).delete(job.id);
       }
-    }, UNCOUNTED);
+    });
   }
 
   #reportProblem(): void {

@@ -5,13 +5,13 @@ import { jobFailed, resultOf } from "./outcome-codec.ts";
 import type { JobAttempt } from "./types.ts";
 import type { Warnings } from "./warnings.ts";
 
-/** How an attempt has ended on this node. `uncounted`: it was postponed, handed back or cancelled. */
+/** How an attempt has ended on this node. `no-verdict`: it was postponed, handed back or cancelled. */
 export type LocalEnding =
   | { readonly type: "done"; readonly result: unknown }
   | { readonly type: "failed"; readonly error: unknown; readonly isLastAttempt: boolean }
-  | { readonly type: "uncounted" };
+  | { readonly type: "no-verdict" };
 
-export const UNCOUNTED: LocalEnding = { type: "uncounted" };
+export const NO_VERDICT: LocalEnding = { type: "no-verdict" };
 
 interface Watched {
   readonly job: JobAttempt<unknown>;
@@ -96,7 +96,7 @@ export class WorkerHooks {
     if (recorded === "retried") {
       const error = local.type === "failed" ? local.error : jobFailed(this.#queue, job.id, WORKER_LOST);
       const isLastAttempt = local.type === "failed" && local.isLastAttempt;
-      return this.#callHook(job, local.type === "uncounted" ? local : { type: "failed", error, isLastAttempt });
+      return this.#callHook(job, local.type === "no-verdict" ? local : { type: "failed", error, isLastAttempt });
     }
     const { state, failure, attempts, result } = recorded;
     // A `finish` may commit after its attempt was aborted.

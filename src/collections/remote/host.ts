@@ -1,5 +1,5 @@
 import { badOption, type Deadline, type Env, type MosaikError, mosaikError, tryWithin } from "../../env/index.ts";
-import { type Group, UNCOUNTED } from "../../groups/index.ts";
+import { type CallOutcomes, type Group, groupInternalsOf } from "../../groups/index.ts";
 import { type CollectionGroup, internalsOf } from "../collection-group.ts";
 import type { Access } from "../member/access-types.ts";
 import type { CollectionsMember, RemoteStats } from "../member/collections-member.ts";
@@ -14,6 +14,8 @@ export class RemoteHost {
   readonly member: CollectionsMember;
   readonly group: Group<CollectionsMachine>;
   readonly access: Access;
+  /** Where the gateway counts its calls when it replies. Undefined without a node. */
+  readonly outcomes: CallOutcomes | undefined;
   readonly stats: RemoteStats;
 
   constructor(handle: CollectionGroup) {
@@ -21,6 +23,7 @@ export class RemoteHost {
     if (internals === undefined) throw badOption("group", "must come from `network.collections.join`");
     ({ member: this.member, group: this.group, access: this.access } = internals);
     this.env = this.access.env;
+    this.outcomes = groupInternalsOf(this.group)?.member.stats.outcomes;
     this.member.remoteStats ??= { requests: new Map(), calls: 0, repeats: 0, openRequests: 0, watches: 0 };
     this.stats = this.member.remoteStats;
   }
@@ -61,8 +64,7 @@ export class RemoteHost {
   deadlineOf({ endMs, history }: Caller): Deadline & { readonly timeoutMs: number } {
     const timeoutMs = endMs - this.nowMs;
     if (timeoutMs <= 0) throw this.offline("the request reached its `timeoutMs` before this call was done");
-    // The gateway counts its calls when it replies.
-    return { timeoutMs, signal: history, ...UNCOUNTED };
+    return { timeoutMs, signal: history };
   }
 
   /** Waits until the replica has every acknowledged write, or with `atLeast`, that position. */
@@ -75,7 +77,7 @@ export class RemoteHost {
     } catch (error) {
       if (signal?.aborted !== true) throw error;
       const interrupted = this.offline("the wait for `atLeast` was interrupted");
-      this.access.outcomes?.excuse(interrupted);
+      this.outcomes?.excuse(interrupted);
       throw interrupted;
     }
     if (atLeast === undefined) this.member.onSynced();

@@ -11,7 +11,6 @@ import {
   limitWait,
   type Options,
 } from "../../env/index.ts";
-import { UNTIMED } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Schema } from "../../wire/index.ts";
 import { type CollectionDefinition, defineCollection } from "../definition.ts";
@@ -148,9 +147,9 @@ class LocksView<K extends Key> implements Locks<K> {
     this.#access.assertAlone("acquire");
     const work = async (): Promise<Lease> => {
       try {
-        return this.#onAnswer(await this.#waitFor(key, options, METHOD.acquire), UNTIMED);
+        return this.#onAnswer(await this.#waitFor(key, options, METHOD.acquire));
       } catch (error) {
-        throw this.#onError(error, options, UNTIMED);
+        throw this.#onError(error, options);
       }
     };
     return allowUnhandled(work(), options?.signal);
@@ -180,9 +179,9 @@ class LocksView<K extends Key> implements Locks<K> {
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       let lease: HeldLease;
       try {
-        lease = this.#onAnswer(await this.#waitFor(key, options, METHOD.run), UNTIMED);
+        lease = this.#onAnswer(await this.#waitFor(key, options, METHOD.run));
       } catch (error) {
-        throw this.#onError(error, options, UNTIMED);
+        throw this.#onError(error, options);
       }
       try {
         // Many locks may be granted in one tick, and their callbacks must not block the renewals together.
@@ -196,12 +195,13 @@ class LocksView<K extends Key> implements Locks<K> {
     return allowUnhandled(run(), options?.signal);
   }
 
-  #onAnswer<L extends HeldLease | undefined>(lease: L, beginUs: number): L {
+  /** @param beginUs - left out for a call that is meant to wait */
+  #onAnswer<L extends HeldLease | undefined>(lease: L, beginUs?: number): L {
     this.#access.outcomes?.onSuccess(beginUs);
     return ownedBy(this.#access, lease);
   }
 
-  #onError(error: unknown, options: Deadline | undefined, beginUs: number): unknown {
+  #onError(error: unknown, options: Deadline | undefined, beginUs?: number): unknown {
     this.#access.outcomes?.onError(beginUs, error, options?.signal);
     return error;
   }

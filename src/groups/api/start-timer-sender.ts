@@ -3,7 +3,6 @@ import type { MemberOptions } from "../context/member-context.ts";
 import { hasList, nameToAgreeOn, tagOf } from "../machine/listed-commands.ts";
 import type { PendingTimer } from "../machine/timers.ts";
 import type { GroupMember } from "../member/group-member.ts";
-import { UNCOUNTED } from "../stats/call-outcomes.ts";
 import type { TimerCommand } from "../timers/timer-picker.ts";
 import { TimerSender } from "../timers/timer-sender.ts";
 import { ClientCalls } from "./client-calls.ts";
@@ -17,7 +16,7 @@ export function startTimerSender(member: GroupMember, options: MemberOptions): v
   const { onTimer } = runtime.emits;
   const awaited = { assertOpen: () => {}, mayStayUnhandled: () => false };
   const calls = new ClientCalls({ ...options, ...awaited, member, timeoutMs: TIMEOUT_MS });
-  const execute = (command: object): Promise<unknown> => calls.submit([command], UNCOUNTED, resultOf);
+  const execute = (command: object): Promise<unknown> => calls.submit([command], {}, resultOf);
   const commandOf = (timer: PendingTimer): TimerCommand => {
     const value = onTimer(timer.id);
     const agreedName = nameToAgreeOn(runtime, value);

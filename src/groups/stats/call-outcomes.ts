@@ -20,18 +20,6 @@ const FAILURES = [
 /** The error of a query that throws has no code, so it counts as `query-failed`. */
 export type FailureCode = (typeof FAILURES)[number] | "query-failed";
 
-const IS_UNCOUNTED = Symbol.for("mosaik.uncounted-call/1");
-
-/** Spread this into the options of a call whose result the application does not see, or that an outer call counts. */
-export const UNCOUNTED: object = { [IS_UNCOUNTED]: true };
-
-export function isCounted(options: object | undefined): boolean {
-  return (options as { readonly [IS_UNCOUNTED]?: true } | undefined)?.[IS_UNCOUNTED] !== true;
-}
-
-/** Pass it as the start of a call that is meant to wait, such as `acquire`, so that its duration does not count. */
-export const UNTIMED = Number.POSITIVE_INFINITY;
-
 const WINDOW_US = 60_000_000;
 const SLOT_US = 5_000_000;
 const TIMED_QUERIES_MAX = 10_000;
@@ -52,7 +40,8 @@ interface Slot {
 
 /**
  * Counts the application's calls to one group where their callers see the result, so a call that is retried counts
- * once, and one that never reaches the log counts too.
+ * once, and one that never reaches the log counts too. Only the public handles and the gateway count. The library's own
+ * work uses `internalCallsOf`, `internalHandleOf`, `Access.internal` or a `CallScope` of its own, which never do.
  *
  * The calls themselves start new slots, and readers skip the old ones, so this needs no timer.
  */
@@ -89,9 +78,10 @@ export class CallOutcomes {
   /**
    * Records calls that the group has served.
    *
-   * @param beginUs - when the first of them started, on the monotonic clock
+   * @param beginUs - when the first of them started, on the monotonic clock. Undefined if their duration does not count,
+   * as for a call that is meant to wait
    */
-  onSuccess(beginUs: number, count = 1): void {
+  onSuccess(beginUs: number | undefined, count = 1): void {
     this.#addCalls(beginUs, count);
   }
 
@@ -108,7 +98,7 @@ export class CallOutcomes {
   }
 
   /** Records a call that threw. It has failed only if the group is to blame. */
-  onError(beginUs: number, error: unknown, signal?: AbortSignal): void {
+  onError(beginUs: number | undefined, error: unknown, signal?: AbortSignal): void {
     const mayBlame = MosaikError.is(error) && !this.#excused.has(error);
     this.#addError(beginUs, mayBlame ? FAILURES.find((one) => one === error.code) : undefined, signal);
   }
@@ -120,12 +110,12 @@ export class CallOutcomes {
   }
 
   /** Like `onError`. A state machine's query passes on whatever it throws. */
-  onQueryError(beginUs: number, error: unknown, signal?: AbortSignal): void {
+  onQueryError(beginUs: number | undefined, error: unknown, signal?: AbortSignal): void {
     if (MosaikError.is(error) || isRejection(error)) this.onError(beginUs, error, signal);
     else this.#addError(beginUs, "query-failed", signal);
   }
 
-  #addError(beginUs: number, code: FailureCode | undefined, signal: AbortSignal | undefined): void {
+  #addError(beginUs: number | undefined, code: FailureCode | undefined, signal: AbortSignal | undefined): void {
     const slot = this.#addCalls(beginUs, 1);
     if (code === undefined || signal?.aborted === true) return;
     slot.failures ??= new Map();
@@ -134,7 +124,7 @@ export class CallOutcomes {
     this.failedCount++;
   }
 
-  #addCalls(beginUs: number, count: number): Slot {
+  #addCalls(beginUs: number | undefined, count: number): Slot {
     const nowUs = this.#nowUs();
     let slot = this.#slots.at(-1);
     if (slot === undefined || nowUs - slot.startUs >= SLOT_US) {
@@ -143,7 +133,7 @@ export class CallOutcomes {
     }
     this.count += count;
     slot.count += count;
-    if (nowUs - beginUs > slot.slowestUs) slot.slowestUs = nowUs - beginUs;
+    if (beginUs !== undefined && nowUs - beginUs > slot.slowestUs) slot.slowestUs = nowUs - beginUs;
     return slot;
   }
 

@@ -1,11 +1,14 @@
 // Which calls count, and which of them count as failures.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
-import { defineCache } from "../../../src/index.ts";
+import { defineCache, defineMachine, defineQueue, setTimer } from "../../../src/index.ts";
+import type { OperatedNode } from "../../../src/operate/index.ts";
+import { OUTBOX_MIGRATION, openOutbox } from "../../../src/sqlite/index.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { scenario } from "../../support/groups/nodes.ts";
+import { appsOf, charge } from "../groups/machine/on-end-kit.ts";
 import { withDatabase } from "../sqlite/kit.ts";
-import { callsOf, type Member, Stock, seriesOf, startShop } from "./symptoms-kit.ts";
+import { callsOf, codesOf, type Member, Stock, seriesOf, startShop } from "./symptoms-kit.ts";
 
 const SOON = { timeoutMs: 500 };
 const slowestOf = ({ network }: Pick<Member, "network">, group: string): number =>
@@ -153,6 +156,79 @@ scenario("a gateway counts each call of its clients once, for the call's group",
   equal(await send(["stock", "get", "tea"], ["stock", "get", "cake"]), 503);
   deepEqual(callsOf(bob.network, "shop"), { all: 6, "outcome-unknown": 1, "group-offline": 2 });
 });
+
+scenario("a gateway does not bypass a wrapper around a state machine's handle", async (nodes) => {
+  const { bob } = await startShop(nodes);
+  const execute = () => Promise.resolve({ position: 0, result: "wrapped" });
+  const wrapper = new Proxy(bob.orders, {
+    get: (group, name) => (name === "execute" ? execute : Reflect.get(group, name)),
+  });
+  const token = "a token that is long enough for a gateway";
+  const gateway = simulatedGateway({ group: bob.shop, collections: [], machines: [wrapper], token });
+  nodes.onClose(gateway.close);
+  const body = JSON.stringify({ calls: [["orders", "execute", { pay: "cash" }]] });
+  const response = await gateway.fetch("", { method: "POST", headers: { authorization: `Bearer ${token}` }, body });
+  match(await response.text(), /wrapped/);
+});
+
+scenario("the deliveries of an outbox, their reports and a backup's pause are not calls", async (nodes) => {
+  const { network, orders, jobs, charges, emit, ends } = await appsOf(nodes)("ada");
+  charges.work(charge());
+  await emit("tea");
+  await emit("declined");
+  const { collections } = network as unknown as OperatedNode;
+  for (const action of ["pause", "resume"] as const)
+    await collections.controlOutbox(jobs.id, { action, id: "x" }, new AbortController().signal);
+  deepEqual(await ends(), ["tea: paid", "declined: declined"]);
+  deepEqual([callsOf(network, orders.name), callsOf(network, jobs.name)], [{ all: 3 }, { all: 0 }]);
+});
+
+scenario("a delivery that waits for its queue's group is no failed call", async (nodes) => {
+  const { network, emit } = await appsOf(nodes)("ada", { jobs: { expect: 3 } });
+  await emit("tea");
+  await nodes.sleep(60_000);
+  ok(codesOf({ network }).includes("outbox-stuck"));
+  deepEqual(callsOf(network, "jobs"), { all: 0 });
+});
+
+scenario("timers, and a cache's reports of its reads and failures, are not calls", async (nodes) => {
+  const network = await nodes.start("ada");
+  const machine = defineMachine("alarm", {
+    state: () => ({ rings: 0 }),
+    commands: {
+      wind: (_, afterMs: number, context) => setTimer(context, "bell", context.timeMs + afterMs),
+      ring: (state, _id: string) => void state.rings++,
+    },
+    queries: { rings: ({ rings }) => rings },
+    onTimer: (id) => ({ ring: id }),
+  });
+  const alarm = network.groups.join("alarm", { machine, expect: 1 });
+  await alarm.execute({ wind: 100 });
+  const shop = network.collections.join("shop", { expect: 1 });
+  const pages = shop.collection(defineCache<string, string>("pages", { maxBytes: 2 ** 16 }));
+  await pages.set("home", "html");
+  await rejects(
+    pages.getOrCompute("help", () => Promise.reject(new Error("down"))),
+    /down/,
+  );
+  await nodes.sleep(30_000);
+  const { position } = shop;
+  equal(pages.get("home"), "html");
+  await nodes.sleep(30_000);
+  ok(shop.position > position, "the read was not reported");
+  equal((await alarm.query("rings")).result, 1);
+  deepEqual([callsOf(network, "alarm"), callsOf(network, "shop")], [{ all: 2 }, { all: 1 }]);
+});
+
+it("the deliveries of a database's outbox are not calls", () =>
+  withDatabase({ members: 1, migrations: [OUTBOX_MIGRATION] }, async ({ sim, nodes: [{ network }], dbs: [db] }) => {
+    const [jobs, Mails] = [network.collections.join("jobs", { expect: 1 }), defineQueue<string>("mails")];
+    const outbox = openOutbox(db, jobs, Mails);
+    await db.transaction((tx) => outbox.add(tx, "hello"));
+    await sim.sleep(5_000);
+    equal(jobs.collection(Mails).counts.waiting, 1);
+    deepEqual([callsOf(network, "shop"), callsOf(network, "jobs")], [{ all: 1 }, { all: 0 }]);
+  }));
 
 it("a database counts writes behind the writer lock, and a transaction as one call", () =>
   withDatabase({ migrations: ["CREATE TABLE sales (item UNIQUE)"] }, async ({ sim, nodes, dbs: [db, other] }) => {

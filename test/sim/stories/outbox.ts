@@ -1,4 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { internalCallsOf } from "../../../src/groups/index.ts";
 import {
   type ApplyContext,
   defineMachine,
@@ -74,8 +75,9 @@ class Service {
     const shop = network.groups.join("shop", { machine, expect: 3, tuning: { snapshotEveryEntries: 16 } });
     const jobs = network.collections.join("jobs", { expect: 3 });
     if (!this.upgraded.has(name) || !this.delivers) return { shop, jobs };
-    const feed = shop.feed.bind(shop);
-    shop.feed = (...call) => {
+    const calls = internalCallsOf(shop);
+    const { feed } = calls;
+    calls.feed = (...call) => {
       this.onDelivered?.(this.apps.find((app) => app.name === name) as App);
       this.onDelivered = undefined;
       return feed(...call);
