@@ -53,7 +53,7 @@ export class Steady {
     const nextMs = () => startMs + (count * 1_000) / perSecond;
     const writeDue = () => {
       for (const nowMs = performance.now(); nextMs() <= nowMs; count++) write(nextMs());
-      timer = setTimeout(writeDue, Math.ceil(nextMs() - performance.now()));
+      timer = setTimeout(writeDue, Math.max(1, Math.ceil(nextMs() - performance.now())));
     };
     writeDue();
     this.#stop = async () => {
