@@ -12,7 +12,7 @@ const OPTIONS = {
   "idempotency-key": { type: "string", value: "KEY", help: "list: only jobs with this name from emit, or this hash" },
   limit: { type: "string", value: "20", help: "rows to print (default: 20, or 5 per state unfiltered)" },
   offset: { type: "string", value: "N", help: "list, schedules: skip this many rows" },
-  failed: { type: "boolean", help: "retry, delete: all failed jobs; retry skips rejected ones" },
+  failed: { type: "boolean", help: "retry, delete: all failed (retry skips rejected jobs)" },
   reason: {
     type: "string",
     multiple: true,
