@@ -4,4 +4,4 @@
  * It uses only the public `network.status()` and `network.metrics()`, so it depends on no internals of a node.
  */
 export { closeServer } from "./close-server.ts";
-export { fetchHandler, type HttpHandler, handler } from "./handler.ts";
+export { fetchHandler, type HandlerOptions, type HttpHandler, handler } from "./handler.ts";
