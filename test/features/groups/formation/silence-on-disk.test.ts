@@ -64,7 +64,8 @@ scenario("a group restarts without its first host, takes a new member, and adds 
 
 scenario("a running cluster adds no group while the silent hosts could be a majority of it", async (nodes) => {
   const fleet = new Fleet(nodes);
-  await fleet.start([...OLD, "d", "e"]);
+  await fleet.grow([...OLD, "d", "e"]);
+  equal(fleet.voters.count, 5);
   await addGroup(nodes, ["a", "b"], "tenant", 2)[0]?.execute({ add: 7 });
   nodes.cut(["a", "b"], ["c", "d", "e"]);
   await nodes.sleep(60_000);
