@@ -72,9 +72,14 @@ export function releasedSteps(steps: readonly Step[]): Step[] {
   const actionsOf = (step: Step): readonly Action[] =>
     typeof step === "string" ? [] : "burst" in step ? step.burst : "retried" in step ? step.retried : step;
   const callsOf = (step: Step) => actionsOf(step).flatMap((action) => ("calls" in action ? action.calls : [action]));
-  return steps.filter(
-    (step) => !callsOf(step).some((call) => hasChanged(call) || isUnreleased(call, Object.keys(call.options))),
-  );
+  // An increment stays without its schema, so that the sweep still covers its options.
+  const withoutSchemas = (action: Action): Action =>
+    "calls" in action
+      ? { ...action, calls: action.calls.map(withoutSchemaForSum) as Call[] }
+      : withoutSchemaForSum(action);
+  return steps
+    .map((step) => (Array.isArray(step) ? step.map(withoutSchemas) : step))
+    .filter((step) => !callsOf(step).some((call) => hasChanged(call) || isUnreleased(call, Object.keys(call.options))));
 }
 
 /** Plain JavaScript can pass any write the options of its siblings. */
