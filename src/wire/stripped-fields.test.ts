@@ -71,18 +71,19 @@ it("omits a nested field although a transform reads an outer one of that name", 
   deepEqual(sent(schema, value), { email: "own", friends: [{ name: "ada" }] });
 });
 
-it("validates a value once more after it has learned what a schema needs, and never once for each key", () => {
+it("validates a value twice more after it has learned what a schema needs, and never once for each key", () => {
   let runs = 0;
   const rows = Named.transform(({ name }) => ({ label: name })).refine(() => ++runs);
   sent(rows, ada);
   runs = 0;
   sent(rows, ada);
-  equal(runs, 2);
+  equal(runs, 3);
   const entries = z
     .record(z.string(), z.number())
     .transform(Object.entries)
     .refine(() => ++runs);
   const many = Object.fromEntries(Array.from({ length: 5_000 }, (_, at) => [`key${at}`, at]));
+  runs = 0;
   deepEqual(sent(entries, many), many);
   ok(runs < 10);
 });
@@ -105,6 +106,63 @@ it("stops trying each key of a record whose keys keep changing, and still omits 
     const kept = sent(schema, value) as typeof value;
     deepEqual(kept.byId, byIdOf(20, { name: "ada" }));
     deepEqual(kept.user, { name: "ada" });
-    equal(runs, 2);
+    equal(runs, 3);
   }
+});
+
+const numbered = <T>(count: number, item: T) =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`key${at}`, item]));
+const Scores = z.record(z.string(), z.number()).transform((all) => new Map(Object.entries(all)));
+const Renamed = Named.transform(({ name }) => ({ label: name }));
+
+it("omits them however many names the output lacks", () => {
+  const columns = numbered(300, 1);
+  const document = numbered(300, { deep: numbered(2, 1) });
+  const cases: [schema: z.ZodType, needed: object][] = [
+    [Scores, numbered(5_000, 1)],
+    [z.any().transform((any) => JSON.stringify(any)), document],
+    [z.object({ moved: z.any() }).transform(({ moved }) => ({ to: moved })), { moved: document }],
+  ];
+  for (const [part, needed] of cases)
+    deepEqual(sent(z.object({ user: Named, part }), { user: ada, part: needed }), {
+      user: { name: "ada" },
+      part: needed,
+    });
+  const wide = z.object(numbered(300, z.number())).transform(Object.values);
+  deepEqual(sent(wide, Object.freeze({ ...columns, hash: "x" })), columns);
+  deepEqual(sent(Renamed, { ...ada, ...columns, cache: document }), { name: "ada" });
+});
+
+it("omits them from an object that has needed many names over time", () => {
+  const sparse = z.object(numbered(300, z.number().optional())).transform(Object.values);
+  for (let at = 0; at < 300; at++) deepEqual(sent(sparse, { [`key${at}`]: at, hash: "x" }), { [`key${at}`]: at });
+});
+
+it("omits a field although a neighbour, or another variant, needs one of that name", () => {
+  const Signer = z.object({ hash: z.string() }).transform(({ hash }) => hash.length);
+  const post = { signer: { hash: "own" }, editor: ada };
+  deepEqual(sent(z.object({ signer: Signer, editor: Named }), post), { ...post, editor: { name: "ada" } });
+  const either = z.union([Named, Signer]);
+  deepEqual(sent(either, { hash: "own" }), { hash: "own" });
+  deepEqual(sent(either, ada), { name: "ada" });
+});
+
+it("omits them although a first step copies every field", () => {
+  for (const copy of [structuredClone, (value: unknown) => JSON.parse(JSON.stringify(value))]) {
+    const schema = z.preprocess((value) => copy(value), z.object({ user: Renamed, scores: Scores }));
+    for (const scores of [numbered(5_000, 1), numbered(2, 1)])
+      deepEqual(sent(schema, { user: ada, scores }), { user: { name: "ada" }, scores });
+  }
+});
+
+it("keeps the fields of which a schema reads only the names", () => {
+  const schema = z.object({ user: Named, flags: z.any().transform(Object.keys) });
+  for (const flags of [{ a: 1 }, { a: 1 }, numbered(300, 1)])
+    deepEqual(sent(schema, { user: ada, flags }), { user: { name: "ada" }, flags });
+});
+
+it("does not take an object for a record because it once had many fields to omit", () => {
+  const schema = z.preprocess((value) => ({ ...Object(value) }), Renamed);
+  sent(schema, { name: "ada", ...numbered(300, 1) });
+  deepEqual(sent(schema, ada), { name: "ada" });
 });
