@@ -166,3 +166,60 @@ it("does not take an object for a record because it once had many fields to omit
   sent(schema, { name: "ada", ...numbered(300, 1) });
   deepEqual(sent(schema, ada), { name: "ada" });
 });
+
+it("keeps free-form data that ends up where no comparison sees it", () => {
+  class Order {
+    readonly #meta: unknown;
+    constructor(
+      readonly id: number,
+      meta: unknown,
+    ) {
+      this.#meta = meta;
+    }
+    get meta() {
+      return this.#meta;
+    }
+  }
+  let runs = 0;
+  const order = { id: 1, meta: { a: { b: 1 } } };
+  for (const meta of [z.unknown(), z.record(z.string(), z.unknown())]) {
+    const Row = z.object({ id: z.number(), meta });
+    const hiding = [Row.transform((row) => new Order(row.id, row.meta)), Row.transform((row) => () => row.meta)];
+    for (const schema of hiding) deepEqual(sent(schema, { ...order, hash: "x" }), order);
+    const rows = z.array(Row.extend({ run: z.number().default(() => ++runs) }));
+    const byId = rows.transform((all) => new Map(all.map((row) => [row.id, row])));
+    deepEqual(sent(byId, [{ ...order, hash: "x" }]), [order]);
+  }
+});
+
+it("omits them although the output has only private fields", () => {
+  const schema = Named.transform((user) => new URLSearchParams(user));
+  deepEqual(sent(schema, ada), { name: "ada" });
+});
+
+it("does not try the fields that a schema reads by name", () => {
+  let runs = 0;
+  const row = z.object(numbered(30, z.number())).transform(Object.values);
+  const schema = z.preprocess((rows) => ++runs && rows, z.array(row));
+  deepEqual(sent(schema, [{ ...numbered(30, 1), hash: "x" }]), [numbered(30, 1)]);
+  equal(runs, 4);
+});
+
+it("copies a list only once, however often a schema reads it", () => {
+  const seen = new Set();
+  const schema = z.any().transform(({ list }) => list.length);
+  const twice = z.preprocess((value: { list: unknown }) => seen.add(value.list).add(value.list) && value, schema);
+  sent(twice, { list: [1] });
+  seen.clear();
+  sent(twice, { list: [1] });
+  equal(seen.size, 2);
+});
+
+it("keeps an entry whose whole output differs in each run", () => {
+  const getters = z.record(
+    z.string(),
+    z.unknown().transform((item) => () => item),
+  );
+  const schema = getters.transform((all) => ({ all }));
+  deepEqual(sent(schema, { a: 1 }), { a: 1 });
+});

@@ -1,5 +1,5 @@
-import { isDeepStrictEqual } from "node:util";
-import { type FieldTest, fieldsReadBy, itemsOf, objectsIn } from "./read-fields.ts";
+import { isDeepStrictEqual, types } from "node:util";
+import { allListed, collectionOf, itemsOf, objectsIn, type Uses, watchUses } from "./field-uses.ts";
 import { type Schema, tryValidate } from "./standard-schema.ts";
 import { kindOf } from "./value-kinds.ts";
 
@@ -7,26 +7,27 @@ import { kindOf } from "./value-kinds.ts";
 const NAMES_MAX = 256;
 const NEEDS = new WeakMap<object, Needs>();
 const NO_NEEDS: Needs = { fields: new Map(), records: new Set() };
-const OMIT_ALL: Omission = { records: new Set(), isRead: () => false, keeps: () => false };
-const always = (): boolean => true;
+const OMIT_ALL: Omission = { records: new Set(), uses: () => "ignored", keeps: () => false };
 /** A schema that declares a field rejects this as its value, and a schema that strips the field does not. */
 const INVALID = Symbol("invalid");
 
 /** Fields by their depth and name, each with the place of its object: that depth, and the name of its parent. */
 type Fields = ReadonlyMap<string, string>;
 
-/** What a schema has needed although its output lacks it. */
+/** The listed fields that a schema has needed although its output lacks them. */
 interface Needs {
-  /** Such as those that a transform renames. */
+  /** Such as those that a first step renames. */
   readonly fields: Fields;
   /** The places of the objects whose names are data, as in a record that becomes a `Map`. No name is tried there. */
   readonly records: ReadonlySet<string>;
 }
 
+/** Decides on the fields that the output lacks. A named one stays, an ignored one goes, and `keeps` judges a listed one. */
 interface Omission extends Pick<Needs, "records"> {
-  /** A missing field stays only if this is true, and its object is a record or `keeps` is true. */
-  readonly isRead: FieldTest;
+  readonly uses: Uses;
   readonly keeps: (field: string, place: string) => boolean;
+  /** Keeps a listed field unless its object is still a plain one in the output, because it may be in a hidden part. */
+  readonly hasHiddenPart?: boolean;
   /** Sets the other fields to `INVALID` instead of removing them. */
   readonly invalidates?: boolean;
 }
@@ -35,46 +36,56 @@ interface Trial {
   readonly schema: Schema<unknown>;
   readonly value: unknown;
   readonly output: unknown;
-}
-
-/** Wraps a value, because that may be `undefined`. */
-interface Copy {
-  readonly value: unknown;
+  /** The output has an instance or a function, whose private data no comparison sees. */
+  readonly hasHiddenPart: boolean;
 }
 
 /**
  * Removes the fields that a schema strips from its input, at any depth. The result is still an input, because the
- * receiver applies the schema again, so a field that a transform reads stays.
+ * receiver applies the schema again, so a field that the schema declares or a transform reads stays.
  *
  * @param output - what the schema has returned for `value`
  * @returns a copy, or `value` itself if nothing is stripped
  */
 export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value: T, output: unknown): T {
   if (schema === undefined) return value;
-  const trial: Trial = { schema, value, output };
   const needs = NEEDS.get(schema);
-  // Most schemas need nothing that their output lacks.
-  const bare = needs === undefined ? sufficientCopy(trial, OMIT_ALL) : undefined;
-  return (bare ?? omitUnneeded(trial, needs ?? NO_NEEDS)).value as T;
+  if (needs !== undefined) return omitUnneeded(trialOf(schema, value, output), needs) as T;
+  // Most schemas need nothing that their output lacks, and are never watched.
+  const bare = omitMissing(value, output, OMIT_ALL);
+  if (Object.is(bare, value)) return value;
+  const trial = trialOf(schema, value, output);
+  if (!trial.hasHiddenPart && isEnough(trial, OMIT_ALL, bare)) return bare as T;
+  NEEDS.set(schema, NO_NEEDS);
+  return omitUnneeded(trial, NO_NEEDS) as T;
 }
 
-function omitUnneeded(trial: Trial, needs: Needs): Copy {
+function trialOf(schema: Schema<unknown>, value: unknown, output: unknown): Trial {
+  const hasHiddenPart = [...objectsIn(output)].some((object) => kindOf(object) === undefined);
+  return { schema, value, output, hasHiddenPart };
+}
+
+function omitUnneeded(trial: Trial, needs: Needs): unknown {
+  const { schema, value, output, hasHiddenPart } = trial;
   const { records, fields } = needs;
-  const keeps = (field: string): boolean => fields.has(field);
-  const isRead = fieldsReadBy(trial.schema, trial.value);
-  const copy = sufficientCopy(trial, { records, isRead, keeps });
-  if (copy !== undefined) return copy;
-  if (sufficientCopy(trial, { records, isRead, keeps: always })) return learnNeeds(trial, needs, isRead);
-  // Watching has missed a field that counts.
-  return sufficientCopy(trial, { records, isRead: always, keeps }) ?? learnNeeds(trial, needs, always);
+  const known: Omission = {
+    records,
+    hasHiddenPart,
+    uses: watchUses(schema, value),
+    keeps: (field) => fields.has(field),
+  };
+  const kept = omitMissing(value, output, known);
+  if (isEnough(trial, known, kept)) return kept;
+  const isWatchedFully = isEnough(trial, { ...known, keeps: () => true });
+  return learnNeeds(trial, needs, isWatchedFully ? known : { ...known, uses: allListed });
 }
 
-/** Tries to omit each new name, and remembers those that the schema needs. */
-function learnNeeds(trial: Trial, { fields: known, records }: Needs, isRead: FieldTest): Copy {
+/** Tries to omit each new listed name, and remembers those that the schema needs. */
+function learnNeeds(trial: Trial, { fields: known, records }: Needs, base: Omission): unknown {
   const { schema, value, output } = trial;
   const needed = new Map<string, string>();
-  omitMissing(value, output, { records, isRead, keeps: (field, place) => needed.set(field, place).has(field) });
-  const omission: Omission = { records, isRead, keeps: (field) => needed.has(field) };
+  omitMissing(value, output, { ...base, keeps: (field, place) => needed.set(field, place).has(field) });
+  const omission: Omission = { ...base, keeps: (field) => needed.has(field) };
   // One name stands for all those of a crowded place.
   const crowded = crowdedPlaces(needed);
   const doubtful = [...needed].filter(([field, place]) => !known.has(field) && (crowded.get(place) ?? field) === field);
@@ -82,30 +93,30 @@ function learnNeeds(trial: Trial, { fields: known, records }: Needs, isRead: Fie
   const found: string[] = [];
   for (const [field, place] of doubtful.length > NAMES_MAX ? [] : doubtful) {
     needed.delete(field);
-    if (sufficientCopy(trial, omission)) continue;
+    if (isEnough(trial, omission)) continue;
     needed.set(field, place);
     fields.set(field, place);
     if (crowded.has(place)) found.push(place);
   }
   const places = [...records, ...found, ...crowdedPlaces(fields).keys()];
   NEEDS.set(schema, { fields, records: new Set(places.slice(-NAMES_MAX)) });
-  return { value: omitMissing(value, output, omission) };
+  return omitMissing(value, output, omission);
 }
 
-/** Omits fields from the value, and returns the result if it still has the same output. */
-function sufficientCopy({ schema, value, output }: Trial, omission: Omission): Copy | undefined {
-  const copy = { value: omitMissing(value, output, omission) };
-  if (Object.is(copy.value, value)) return copy;
-  const checked = tryValidate(schema, copy.value);
-  if (!checked.ok) return undefined;
+/** True if the value has the same output after the omission. */
+function isEnough(trial: Trial, omission: Omission, kept = omitMissing(trial.value, trial.output, omission)): boolean {
+  const { schema, value, output } = trial;
+  if (Object.is(kept, value)) return true;
+  const checked = tryValidate(schema, kept);
+  if (!checked.ok) return false;
   if (isDeepStrictEqual(checked.value, output)) {
-    if (!hasInstance(output)) return copy;
+    if (!trial.hasHiddenPart) return true;
   } else {
     const again = tryValidate(schema, value);
-    if (!again.ok || !agreesWhereStable(checked.value, output, again.value)) return undefined;
+    if (!again.ok || !agreesWhereStable(checked.value, output, again.value)) return false;
   }
   // A field may affect a part that cannot be compared, such as a salted hash, so those that the schema declares stay.
-  return tryValidate(schema, omitMissing(value, output, { ...omission, invalidates: true })).ok ? copy : undefined;
+  return tryValidate(schema, omitMissing(value, output, { ...omission, invalidates: true })).ok;
 }
 
 /** The places with so many names that those are probably data, each with one of its fields. */
@@ -123,10 +134,8 @@ function crowdedPlaces(fields: Fields): ReadonlyMap<string, string> {
 /** Omits the fields that `output` lacks at the same place, unless the omission keeps them. Copies only what changes. */
 function omitMissing(given: unknown, output: unknown, omission: Omission, depth = 0, parent = ""): unknown {
   if (typeof given !== "object" || given === null || given === output) return given;
-  if (hidesContent(output)) return given;
   const kind = kindOf(given);
-  if (kind === "record")
-    return omitFromRecord(given as Record<string, unknown>, Object(output), omission, depth, parent);
+  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, output, omission, depth, parent);
   if (kind !== "array" && kind !== "map" && kind !== "set") return given;
   const items = itemsOf(given);
   const outputs = kindOf(Object(output)) === kind ? itemsOf(output as object) : [];
@@ -134,26 +143,27 @@ function omitMissing(given: unknown, output: unknown, omission: Omission, depth 
   const kept = items.map((item, at) =>
     omitMissing(item, isAligned ? outputs[at] : undefined, omission, depth + 1, parent),
   );
-  if (kept.every((item, at) => Object.is(item, items[at]))) return given;
-  if (kind === "map") return new Map(kept as [unknown, unknown][]);
-  return kind === "set" ? new Set(kept) : kept;
+  return kept.every((item, at) => Object.is(item, items[at])) ? given : collectionOf(kind, kept);
 }
 
 function omitFromRecord(
   given: Record<string, unknown>,
-  output: Record<string, unknown>,
+  counterpart: unknown,
   omission: Omission,
   depth: number,
   parent: string,
 ): object {
+  const output: Record<string, unknown> = Object(counterpart);
   const isData = omission.records.size > 0 && omission.records.has(`${depth} ${parent}`);
+  const mayBeHidden = omission.hasHiddenPart === true && (output !== counterpart || kindOf(output) !== "record");
   let copy: Map<string, unknown> | undefined;
   for (const name of Object.keys(given)) {
     const item = given[name];
     const isInOutput = Object.hasOwn(output, name);
+    const use = isInOutput ? "named" : omission.uses(given, name);
     const isKept =
-      isInOutput ||
-      (omission.isRead(given, name) && (isData || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
+      use === "named" ||
+      (use === "listed" && (isData || mayBeHidden || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
     const itemOutput = isInOutput ? output[name] : undefined;
     const kept = isKept ? omitMissing(item, itemOutput, omission, depth + 1, isData ? "" : name) : INVALID;
     if (Object.is(kept, item)) continue;
@@ -164,21 +174,16 @@ function omitFromRecord(
   return copy === undefined ? given : Object.fromEntries(copy);
 }
 
-/** True if the output contains an instance of a class, whose private fields no comparison sees. */
-function hasInstance(output: unknown): boolean {
-  return [...objectsIn(output)].some((object) => kindOf(object) === undefined);
-}
-
-/** An instance with only private fields equals every other one, so no comparison shows what it needs. */
-function hidesContent(output: unknown): boolean {
-  return typeof output === "object" && output !== null && !kindOf(output) && Object.keys(output).length === 0;
-}
-
 /** Ignores the places where two outputs for one input differ, such as a default that is the time or a random id. */
 function agreesWhereStable(candidate: unknown, first: unknown, second: unknown): boolean {
   if (isDeepStrictEqual(first, second)) return isDeepStrictEqual(candidate, first);
-  if (typeof first !== "object" || first === null) return true;
-  return Object.entries(first).every(([name, item]) =>
-    agreesWhereStable(Object(candidate)[name], item, Object(second)[name]),
+  if (typeof first !== "object" || first === null) return typeof candidate === typeof first;
+  const [candidateParts, secondParts] = [partsOf(candidate), partsOf(second)];
+  return Object.entries(partsOf(first)).every(([name, item]) =>
+    agreesWhereStable(candidateParts[name], item, secondParts[name]),
   );
+}
+
+function partsOf(value: unknown): Record<string, unknown> {
+  return Object(types.isMap(value) || types.isSet(value) ? [...value] : value);
 }
