@@ -58,6 +58,7 @@ test("the Bull Board adapter inherits only formatting, and the defaults for feat
   deepEqual(
     unreviewed(adapter, BaseAdapter, [
       "getJobDataSchema",
+      "getJobNames",
       "setFormatter",
       "format",
       "setVisibilityGuard",
@@ -73,6 +74,7 @@ test("the Bull Board adapter inherits only formatting, and the defaults for feat
       "getActiveRateLimitTtl",
       "releaseActiveRateLimit",
       "getQueueDefaultJobOptions",
+      "hasWorkers",
       "normalizeWorkers",
     ]),
     [],
