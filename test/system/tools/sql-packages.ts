@@ -26,6 +26,14 @@ function newest(name: string): string {
   return `${name}@${stdout.trim()}`;
 }
 
+/** Packages that must have one version. They are not published at the same moment, so the oldest of their newest counts. */
+function family(...names: string[]): string[] {
+  const [version] = names
+    .map((name) => versionOf(newest(name)))
+    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  return names.map((name) => `${name}@${version}`);
+}
+
 /** Returns a `node_modules` with libsql's client and the ORMs. @throws MissingPeer */
 export function findSqlModules(): string {
   return join(npmPackage("drizzle-kit", DRIZZLE, `drizzle-orm@${DRIZZLE}`, ...NEWEST.map(newest)), "node_modules");
@@ -39,7 +47,7 @@ export function findSqlTools(python: Program): Program {
 
 /** Returns a `node_modules` with the stable Drizzle, MikroORM and Prisma's schema engine. @throws MissingPeer */
 function findMigrationModules(): string {
-  const others = ["@libsql/client", "@mikro-orm/core", "@mikro-orm/libsql"].map(newest);
+  const others = [newest("@libsql/client"), ...family("@mikro-orm/core", "@mikro-orm/libsql")];
   return join(npmPackage("drizzle-kit", "0.31.11", "drizzle-orm@0.45.4", ...others, ...PRISMA), "node_modules");
 }
 
@@ -55,10 +63,6 @@ export function findMigrationTools(python: Program) {
 
 /** Returns a `node_modules` with the oldest TypeORM that the manual names, and the libraries that `findSqlModules` lacks. @throws MissingPeer */
 function findOtherModules(): string {
-  const family = (first: string, ...others: string[]): string[] => {
-    const version = versionOf(newest(first));
-    return [first, ...others].map((name) => `${name}@${version}`);
-  };
   const others = [
     ...["drizzle-orm", "kysely"].map(newest),
     ...family("@mikro-orm/core", "@mikro-orm/libsql", "@mikro-orm/sqlite"),
