@@ -75,7 +75,7 @@ scenario("a release follows the writes that wait, and a new claim follows the re
   const tokenBase = lease.token - group.position;
   for (let at = 0; at < LIMITS.windowEntriesMax; at++) void counts.increment("n");
   const [fenced, plain] = [counts.set("fenced", 1, { lease }), counts.set("plain", 1)];
-  const [, again] = await Promise.all([lease.release(), locks.tryAcquire("a")]);
+  const [, , again] = await Promise.all([doesNotReject(fenced), lease.release(), locks.tryAcquire("a")]);
   ok(again !== undefined && again.token - tokenBase > (await plain).position);
   equal((await fenced).result, true);
 });

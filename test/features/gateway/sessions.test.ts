@@ -38,6 +38,7 @@ scenario(
       answers.map(({ position, result, error }) => [position, result, error?.code]);
     deepEqual(brief(await cyd.post(request)), brief(first));
     deepEqual(Object.fromEntries(cyd.group.collection(Stock)), { tea: 0, milk: 5 });
+    deepEqual([...cyd.group.collection(Items)], ["second"]);
     deepEqual(
       Array.from(cyd.group.collection(Mails).jobs("waiting"), ({ id }) => id),
       [first[3].result.id],
