@@ -130,7 +130,9 @@ describe("a slow callback", () => {
     withShop(async ({ sim, dbs }) => {
       let pauses = 0;
       const audits = sim.sleep(500).then(() => Promise.all(dbs.map((db) => db.query(AUDIT))));
-      equal(await incrementAll(dbs, 6, () => sim.sleep(pauses++ === 0 ? 9_000 : 0)), 6);
+      const committed = incrementAll(dbs, 6, () => sim.sleep(pauses++ === 0 ? 9_000 : 0));
+      await doesNotReject(committed);
+      equal(await committed, 6);
       await audits;
       deepEqual(await totalsOf(dbs[0]), { counter: 6, audits: 3 });
     }));
