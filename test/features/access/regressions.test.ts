@@ -65,7 +65,7 @@ scenario("the groups of a node with a forgotten secret share one pause after a r
   await nodes.within(10_000, allOnline());
   await ada.update({ secret: next });
   await nodes.sleep(10_000);
-  // The bootstrap address has no id, so it has a separate back-off. Seeds give 55 to 85 dials, and about 230 without the shared pause.
+  // The bootstrap address has no id, so it has a separate back-off. Seeds give 55 to 83 dials, and about 230 without the shared pause.
   ok(refusedBy(ada) > 0 && refusedBy(ada) <= 120, `${refusedBy(ada)} dials`);
   await bob.update({ secret: next });
   await nodes.within(10_000, allOnline());
