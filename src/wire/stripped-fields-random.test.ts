@@ -57,7 +57,14 @@ function objectShape(below: Below, depth: number): Shape {
   return [below(3) ? schema : schema.transform(rename), sample];
 }
 
+/** Free-form data of which a transform reads one field, and hides the rest. */
+function heldShape(below: Below): Shape {
+  const schema = z.any().transform((any) => new Box(any.a === undefined ? any : [any]));
+  return [schema, () => someFields(below, () => someFields(below, () => below(9)))];
+}
+
 function plainShape(below: Below, depth: number): Shape {
+  if (below(8) === 7) return heldShape(below);
   const kind = below(depth === 0 ? 2 : 7);
   if (kind === 0) return [z.number(), () => below(9)];
   if (kind === 1) return [z.unknown(), () => someFields(below, () => someFields(below, () => below(9)))];

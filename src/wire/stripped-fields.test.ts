@@ -223,3 +223,61 @@ it("keeps an entry whose whole output differs in each run", () => {
   const schema = getters.transform((all) => ({ all }));
   deepEqual(sent(schema, { a: 1 }), { a: 1 });
 });
+
+class Model {
+  readonly id: unknown;
+  readonly #row: object;
+  constructor(row: { id?: unknown }) {
+    this.id = row.id;
+    this.#row = row;
+  }
+  get row() {
+    return this.#row;
+  }
+}
+const toModel = (row: { id?: unknown }) => new Model(row);
+
+it("keeps a whole object that a transform gets unchecked, reads in part, and holds where no comparison sees it", () => {
+  const row = { id: 1, note: "x", owner: { id: 2, note: "y" } };
+  const holders: ((row: { id: number; owner: { id: number } }) => unknown)[] = [
+    toModel,
+    (whole) => ({ id: whole.id, model: new Model(whole) }),
+    (whole) => ({ id: whole.id, owner: { id: whole.owner.id }, toRow: () => whole }),
+  ];
+  for (const unchecked of [z.any(), z.custom<typeof row>((given) => typeof Object(given).id === "number")])
+    for (const hold of holders) {
+      const held = unchecked.transform(hold);
+      deepEqual(sent(held, row), row);
+      const page = z.object({ total: z.number(), rows: z.array(held) });
+      deepEqual(sent(page, { total: 1, rows: [row], hash: "x" }), { total: 1, rows: [row] });
+    }
+});
+
+it("omits them from a checked object that becomes an instance", () => {
+  const User = z.object({ id: z.number().optional() }).transform(toModel);
+  const event = z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("joined"), users: z.map(z.string(), User), first: User }),
+    z.object({ kind: z.literal("left") }),
+  ]);
+  const eventOf = (extra: object) => ({
+    kind: "joined",
+    users: new Map([["a", { id: 1, ...extra }]]),
+    first: { ...extra },
+    ...extra,
+  });
+  deepEqual(sent(event, eventOf({ hash: "x" })), eventOf({}));
+});
+
+it("omits them from the variant of a union that becomes an instance", () => {
+  const schema = z.union([z.number(), z.object({ user: Named })]).transform((row) => new Model(Object(row)));
+  deepEqual(sent(schema, { user: ada, hash: "x" }), { user: { name: "ada" } });
+});
+
+it("keeps the undeclared fields of an object that ArkType hands to a transform", () => {
+  // ArkType's object schemas check the input and pass it on, which `superRefine` does too.
+  const checked = z.any().superRefine((row, context) => {
+    if (typeof row.id !== "number") context.addIssue({ code: "custom", path: ["id"] });
+  });
+  const schema = { "~standard": { ...checked.transform(toModel)["~standard"], vendor: "arktype" } };
+  deepEqual(sent(schema, { id: 1, note: "x" }), { id: 1, note: "x" });
+});
