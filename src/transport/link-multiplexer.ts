@@ -4,7 +4,7 @@ import { CLOSE, type Link } from "../wire/index.ts";
 import type { DialLimiter, DialRequest } from "./dial-limiter.ts";
 import type { ProtocolHandler } from "./endpoint-types.ts";
 import type { DialOptions, LinkInitiator } from "./link-initiator.ts";
-import type { Carrier } from "./multiplexer/carrier.ts";
+import { type Carrier, CarrierStalled } from "./multiplexer/carrier.ts";
 import { GROUP_CARRIER } from "./multiplexer/carrier-kinds.ts";
 import { Carriers } from "./multiplexer/carriers.ts";
 import type { PeerDialer } from "./peer-dialer.ts";
@@ -85,9 +85,13 @@ export class LinkMultiplexer {
       });
       if (link !== undefined) return link;
     }
-    options.signal.throwIfAborted();
-    const carrier = await orAborted(this.#getOrDialCarrier(carriers, peer, id, noop), options.signal);
-    return this.#dialMultiplexed(carrier, protocol, options);
+    const dial = async (): Promise<Link> => {
+      options.signal.throwIfAborted();
+      const carrier = await orAborted(this.#getOrDialCarrier(carriers, peer, id, noop), options.signal);
+      return this.#dialMultiplexed(carrier, protocol, options);
+    };
+    // A stalled carrier says nothing about the peer either, and the second dial gets a new one.
+    return dial().catch((cause: unknown) => (cause instanceof CarrierStalled ? dial() : Promise.reject(cause)));
   }
 
   /** True if another link of this protocol shows that the peer allows carriers for it, or if the dialer knows that. */
@@ -124,7 +128,9 @@ export class LinkMultiplexer {
     const { receivedBytes } = carrier.link;
     try {
       const connect = async (): Promise<Connection> => carrier.open(protocol);
-      return await this.#options.initiator.dialWithEachSecret(protocol, { ...options, onAnswer: noop }, connect);
+      return await carrier.runDial(options.signal, (signal) =>
+        this.#options.initiator.dialWithEachSecret(protocol, { ...options, signal, onAnswer: noop }, connect),
+      );
     } catch (cause) {
       if (cause instanceof DialError && carrier.link.receivedBytes === receivedBytes) carrier.suspect();
       throw cause;

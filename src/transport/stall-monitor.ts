@@ -163,7 +163,7 @@ export class StallMonitor {
 
   #reportUnlessAnswered({ carrier, users }: Watched, hasAnswered: () => boolean): void {
     if (hasAnswered()) return;
-    carrier?.suspect();
+    carrier?.abandon();
     for (const user of users) if (user.isOpen) this.#options.onStalled(user, hasAnswered);
   }
 }

@@ -36,6 +36,8 @@ export interface CarriedStreamHost {
   onOver(stream: CarriedStream): void;
   /** Makes the next dial open a new carrier, unless this one answers first. */
   suspect(): void;
+  /** Like `suspect`, and also ends the dials that wait for an answer on this carrier. */
+  abandon(): void;
 }
 
 /** A piece that the carrier was given. It has left when the carrier's `leftBytes` reaches `atBytes`. */

@@ -1,7 +1,7 @@
-import { type Clock, type Env, LIMITS, type Timer } from "../../env/index.ts";
+import { type Clock, type Env, LIMITS, OpenWaits, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
-import type { Address, Connection, Protocol } from "../types.ts";
+import { type Address, type Connection, DialError, type Protocol } from "../types.ts";
 import { CarriedStream, type CarriedStreamHost } from "./carried-stream.ts";
 import { type CarrierKind, GROUP_CARRIER } from "./carrier-kinds.ts";
 import {
@@ -16,6 +16,13 @@ import {
 
 const SECRET_LABEL = "mosaik carried stream";
 const SECRET_BYTES = 32;
+
+/** A dial that failed because its carrier has stalled. The peer is running. */
+export class CarrierStalled extends DialError {
+  constructor() {
+    super("unreachable", "the multiplexed connection has stalled");
+  }
+}
 
 export interface CarrierOptions {
   readonly env: Env;
@@ -41,6 +48,7 @@ export class Carrier implements CarriedStreamHost {
   readonly #streams = new Map<number, CarriedStream>();
   /** Streams with something to send and credit in their window. The first one is next. */
   readonly #ready = new Set<CarriedStream>();
+  #dials = new OpenWaits();
   #nextId: number;
   /** Lowest id that the peer's next stream may have. */
   #remoteIdMin: number;
@@ -100,6 +108,17 @@ export class Carrier implements CarriedStreamHost {
    */
   suspect(): void {
     this.#doubtedAtBytes = this.link.receivedBytes;
+  }
+
+  /** Runs a dial with a signal that also aborts, with `CarrierStalled`, at `abandon`. */
+  runDial(signal: AbortSignal, dial: (signal: AbortSignal) => Promise<Link>): Promise<Link> {
+    return this.#dials.run(signal, dial);
+  }
+
+  abandon(): void {
+    this.suspect();
+    this.#dials.endAll(new CarrierStalled());
+    this.#dials = new OpenWaits();
   }
 
   /** Stops opening streams, because a better connection is possible. The carrier closes after its last stream. */

@@ -39,12 +39,25 @@ test("hibernating groups replace forgotten connections before their next call, e
     ok(inspectGroup(cluster.members[0].node, "shop-9")?.isHibernating);
     forget(cluster, cluster.members);
     await sim.sleep(6_000);
-    const singles = cluster.members.flatMap(({ node, groups }) => groups.map((group) => ({ node, groups: [group] })));
-    const tookMs = await Promise.all(singles.map((single) => writeMs(cluster.sim, [single])));
-    // A link that ends just before the stall is found is dialed over the same connection, and waits 5 s for a hello.
-    const slow = tookMs.filter((ms) => ms >= 100);
-    ok(slow.length <= 1 && slow.every((ms) => ms < 3_000), `took ${slow.join(", ")} ms`);
+    const tookMs = await writeMs(cluster.sim, cluster.members);
+    ok(tookMs < 100, `took ${tookMs} ms`);
   }, ONCE));
+
+test("a dial that waits on a forgotten multiplexed connection starts again when the stall is found", () =>
+  simulate(
+    async (sim) => {
+      const cluster = await startCluster(sim, MANY);
+      const [{ node: first }, { node }] = cluster.members;
+      await first.network.collections.join("late", { expect: 1 }).when.online();
+      await sim.sleep(10_000);
+      forget(cluster, cluster.members);
+      const groups = [node.network.collections.join("late", { leadership: "observer" })];
+      const tookMs = await writeMs(cluster.sim, [{ node, groups }]);
+      // The hello would time out after 5 s.
+      ok(tookMs < 5_000, `took ${tookMs} ms`);
+    },
+    { seeds: 3 },
+  ));
 
 test("a frozen member gets one trial connection from each peer at a time, and keeps its links", () =>
   simulate(async (sim) => {
