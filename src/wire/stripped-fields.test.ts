@@ -1,5 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
+import { type } from "arktype";
+import * as v from "valibot";
 import { z } from "zod";
 import { parseWithSchema, type Schema } from "./standard-schema.ts";
 import { omitStrippedFields } from "./stripped-fields.ts";
@@ -273,11 +275,61 @@ it("omits them from the variant of a union that becomes an instance", () => {
   deepEqual(sent(schema, { user: ada, hash: "x" }), { user: { name: "ada" } });
 });
 
-it("keeps the undeclared fields of an object that ArkType hands to a transform", () => {
-  // ArkType's object schemas check the input and pass it on, which `superRefine` does too.
-  const checked = z.any().superRefine((row, context) => {
-    if (typeof row.id !== "number") context.addIssue({ code: "custom", path: ["id"] });
-  });
-  const schema = { "~standard": { ...checked.transform(toModel)["~standard"], vendor: "arktype" } };
-  deepEqual(sent(schema, { id: 1, note: "x" }), { id: 1, note: "x" });
+it("keeps a whole object that a schema passes on, if a part of the output may hold it", () => {
+  const row = { id: 1, note: "x" };
+  const refined = z.any().refine(({ id }) => id === 1, { path: ["id"] });
+  for (const passing of [refined, z.looseObject({ id: z.number() }), z.record(z.string(), z.unknown())])
+    deepEqual(
+      sent(
+        passing.transform((whole) => ({ id: whole.id, model: new Model(whole) })),
+        row,
+      ),
+      row,
+    );
+  const beside = z.object({ row: z.any() }).transform(({ row }) => ({ row: { id: row.id }, model: new Model(row) }));
+  deepEqual(sent(beside, { row, hash: "x" }), { row });
+});
+
+it("omits them from an instance's input, whatever surrounds it and however lenient its fields are", () => {
+  const User = z.object({ id: z.coerce.string() }).transform(toModel);
+  const cases: [schema: z.ZodType, inputOf: (user: object) => unknown][] = [
+    [z.object({ page: z.preprocess(Number, z.number()), user: User }), (user) => ({ page: "1", user })],
+    [z.array(User).catch([]), (user) => [user]],
+    [z.set(User), (user) => new Set([user])],
+    [z.union([User, z.array(User)]), (user) => user],
+  ];
+  for (const [schema, inputOf] of cases) deepEqual(sent(schema, inputOf({ id: 1, hash: "x" })), inputOf({ id: 1 }));
+});
+
+it("omits them from a copy in which a field becomes an instance", () => {
+  const schema = z.preprocess(
+    (row) => ({ ...Object(row) }),
+    z.object({ link: z.string().transform((url) => new URL(url)) }),
+  );
+  deepEqual(sent(schema, { link: "a:b", hash: "x" }), { link: "a:b" });
+});
+
+it("validates a list of instances no more often than a single one", () => {
+  const runsFor = (length: number) => {
+    let runs = 0;
+    const schema = z.preprocess((rows) => ++runs && rows, z.array(z.object({ id: z.number() }).transform(toModel)));
+    sent(
+      schema,
+      Array.from({ length }, (_, id) => ({ id, hash: "x" })),
+    );
+    return runs;
+  };
+  equal(runsFor(100), runsFor(1));
+});
+
+it("tells a stripped object from one that is handed on, in Valibot and ArkType too", () => {
+  const row = { id: 1, note: "x" };
+  deepEqual(sent(v.pipe(v.any(), v.transform(toModel)), row), row);
+  deepEqual(sent(type({ id: "number" }).pipe(toModel), row), row);
+  const User = v.pipe(
+    v.object({ id: v.number() }),
+    v.transform((user) => toModel(user)),
+  );
+  deepEqual(sent(User, row), { id: 1 });
+  deepEqual(sent(type({ "+": "delete", id: "number" }).pipe(toModel), row), { id: 1 });
 });

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { checkedRecords, INVALID } from "./checked-records.ts";
 import { allListed, collectionOf, itemsOf, objectsIn, type Uses, watchUses } from "./field-uses.ts";
 import { type Schema, tryValidate } from "./standard-schema.ts";
 import { kindOf } from "./value-kinds.ts";
@@ -9,6 +8,8 @@ const NAMES_MAX = 256;
 const NEEDS = new WeakMap<object, Needs>();
 const NO_NEEDS: Needs = { fields: new Map(), records: new Set() };
 const OMIT_ALL: Omission = { records: new Set(), uses: () => "ignored", keeps: () => false };
+/** A schema that declares a field rejects this as its value, and a schema that strips the field does not. */
+const INVALID = Symbol("invalid");
 
 /** Fields by their depth and name, each with the place of its object: that depth, and the name of its parent. */
 type Fields = ReadonlyMap<string, string>;
@@ -25,10 +26,8 @@ interface Needs {
 interface Omission extends Pick<Needs, "records"> {
   readonly uses: Uses;
   readonly keeps: (field: string, place: string) => boolean;
-  /** Keeps a listed field unless its object is still a plain one in the output, because it may be in a hidden part. */
+  /** Keeps a listed field that may be in a hidden part of the output. */
   readonly hasHiddenPart?: boolean;
-  /** Keeps the ignored fields of a record that a hidden part may hold whole. */
-  readonly mayBeHeld?: (record: object, counterpart: unknown) => boolean;
   /** Sets the other fields to `INVALID` instead of removing them. */
   readonly invalidates?: boolean;
 }
@@ -75,26 +74,13 @@ function omitUnneeded(trial: Trial, needs: Needs): unknown {
   const known: Omission = {
     records,
     hasHiddenPart,
-    ...(hasHiddenPart && { mayBeHeld: heldRecords(trial) }),
-    uses: watchUses(schema, value),
+    uses: watchUses(schema, value, hasHiddenPart),
     keeps: (field) => fields.has(field),
   };
   const kept = omitMissing(value, output, known);
   if (isEnough(trial, known, kept)) return kept;
   const isWatchedFully = isEnough(trial, { ...known, keeps: () => true });
   return learnNeeds(trial, needs, isWatchedFully ? known : { ...known, uses: allListed });
-}
-
-/**
- * An object schema hands later steps a copy without the other fields, except in ArkType. Any other step gets the record
- * itself, and may keep it in a private field or a closure.
- */
-function heldRecords({ schema, value }: Trial): Required<Omission>["mayBeHeld"] {
-  const isChecked = checkedRecords(schema, value);
-  return (record, counterpart) => {
-    if (isRecord(counterpart)) return !isPlain(counterpart) && !isChecked(record);
-    return schema["~standard"].vendor === "arktype" || !isChecked(record);
-  };
 }
 
 /** Tries to omit each new listed name, and remembers those that the schema needs. */
@@ -172,15 +158,13 @@ function omitFromRecord(
 ): object {
   const output: Record<string, unknown> = Object(counterpart);
   const isData = omission.records.size > 0 && omission.records.has(`${depth} ${parent}`);
-  const mayBeHidden = omission.hasHiddenPart === true && !isRecord(counterpart);
-  let mayBeHeld: boolean | undefined;
+  let mayBeHidden: boolean | undefined;
   let copy: Map<string, unknown> | undefined;
   for (const name of Object.keys(given)) {
     const item = given[name];
     const isInOutput = Object.hasOwn(output, name);
     const use = isInOutput ? "named" : omission.uses(given, name);
-    if (use === "ignored") mayBeHeld ??= omission.mayBeHeld?.(given, counterpart);
-    if (mayBeHeld === true) return given;
+    if (use === "listed" && omission.hasHiddenPart === true) mayBeHidden ??= mayHide(counterpart, given);
     const isKept =
       use === "named" ||
       (use === "listed" && (isData || mayBeHidden || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
@@ -194,8 +178,10 @@ function omitFromRecord(
   return copy === undefined ? given : Object.fromEntries(copy);
 }
 
-function isRecord(value: unknown): boolean {
-  return typeof value === "object" && value !== null && kindOf(value) === "record";
+/** False if the record is still a plain one in the output, and has gained no field with a hidden part. */
+function mayHide(counterpart: unknown, record: object): boolean {
+  if (typeof counterpart !== "object" || counterpart === null || kindOf(counterpart) !== "record") return true;
+  return Object.entries(counterpart).some(([name, item]) => !Object.hasOwn(record, name) && !isPlain(item));
 }
 
 /** Ignores the places where two outputs for one input differ, such as a default that is the time or a random id. */
