@@ -10,26 +10,28 @@ export type Uses = (record: object, name: string) => Use;
 
 export const allListed: Uses = () => "listed";
 
-/** Each kind of record that is probed costs a validation. */
-const PROBES_MAX = 64;
-
 /** Returns the whole value, with one part replaced. */
 type Replace = (part: unknown) => unknown;
 
-interface Watched {
+export interface WatchedRecord {
   readonly record: object;
   readonly replace: Replace;
+  /** The fields that the schema has asked for. */
+  readonly names: ReadonlySet<PropertyKey>;
+}
+
+export interface Watch {
+  readonly uses: Uses;
+  readonly records: ReadonlyMap<object, WatchedRecord>;
+}
+
+interface Watched extends WatchedRecord {
   readonly proxy: object;
-  readonly names: Set<PropertyKey>;
   isListed: boolean;
 }
 
-/**
- * Validates a value, and watches how the schema uses its fields. It misses a use of a field's mere presence.
- *
- * @param hasHiddenPart - the output has an instance or a function, in which a transform may keep a record whole
- */
-export function watchUses(schema: Schema<unknown>, value: unknown, hasHiddenPart: boolean): Uses {
+/** Validates a value once, and watches how the schema uses its fields. It misses a use of a field's mere presence. */
+export function watchUses(schema: Schema<unknown>, value: unknown): Watch {
   const records = new Map<object, Watched>();
   const collections = new Map<object, object>();
   let isValidating = true;
@@ -39,11 +41,10 @@ export function watchUses(schema: Schema<unknown>, value: unknown, hasHiddenPart
     const kind = kindOf(item);
     if (kind === "record") return (records.get(item) ?? watchRecord(item, replace)).proxy;
     if (kind !== "array" && kind !== "map" && kind !== "set") return item;
-    if (collections.has(item)) return collections.get(item);
-    const watched = itemsOf(item).map((inner, at, items) =>
-      watch(inner, (part) => replace(collectionOf(kind, Object.assign([...items], { [at]: part })))),
-    );
-    return collections.set(item, collectionOf(kind, watched)).get(item);
+    const watchItem = (inner: unknown, at: number, items: readonly unknown[]): unknown =>
+      watch(inner, (part) => replace(collectionOf(kind, Object.assign([...items], { [at]: part }))));
+    if (!collections.has(item)) collections.set(item, collectionOf(kind, itemsOf(item).map(watchItem)));
+    return collections.get(item);
   };
   const watchRecord = (record: object, replace: Replace): Watched => {
     const names = new Set<PropertyKey>();
@@ -63,55 +64,18 @@ export function watchUses(schema: Schema<unknown>, value: unknown, hasHiddenPart
 
   const root = watch(value, (whole) => whole);
   const checked = tryValidate(schema, root);
-  if (!checked.ok) return allListed;
+  if (!checked.ok) return { uses: allListed, records };
   isValidating = false;
   // The schema has passed on what its output contains, and may have passed on what it took without looking into it.
   const unopened = [...records.values()].filter(({ names, isListed }) => names.size === 0 && !isListed);
-  const held = hasHiddenPart && !deletesUndeclared(schema) ? handedToTransforms(schema, [...records.values()]) : [];
-  objectsIn([checked.value, [...unopened, ...held].map(({ proxy }) => proxy)]);
-  return (record, name) => {
+  objectsIn([checked.value, ...unopened.map(({ proxy }) => proxy)]);
+  const uses: Uses = (record, name) => {
     const watched = records.get(record);
     if (watched === undefined || watched.names.size === 0) return "listed";
     if (!watched.names.has(name)) return "ignored";
     return watched.isListed ? "listed" : "named";
   };
-}
-
-/**
- * Of the records with an ignored field, those that a transform gets as they are, and so may keep. One record stands for
- * all from which the schema has read the same names.
- */
-function handedToTransforms(schema: Schema<unknown>, records: readonly Watched[]): readonly Watched[] {
-  const verdicts = new Map<string, boolean>();
-  return records.filter((watched) => {
-    const { record, names, isListed } = watched;
-    if (isListed || names.size === 0 || Object.keys(record).every((name) => names.has(name))) return false;
-    const kind = [...names].map(String).join();
-    if (!verdicts.has(kind) && verdicts.size < PROBES_MAX) verdicts.set(kind, acceptsDisguised(schema, watched));
-    return verdicts.get(kind) === true;
-  });
-}
-
-/**
- * True if the schema reads and accepts the record when it poses as an array. An object schema that strips fields does
- * not, except in Valibot, where the record therefore poses as a function.
- */
-function acceptsDisguised(schema: Schema<unknown>, { record, replace, names }: Watched): boolean {
-  let isRead = false;
-  const disguised = new Proxy(schema["~standard"].vendor === "valibot" ? () => {} : [], {
-    get: (target, name) => {
-      isRead ||= names.has(name);
-      return Reflect.get(names.has(name) ? record : target, name);
-    },
-    has: (_, name) => name in record,
-  });
-  return tryValidate(schema, replace(disguised)).ok && isRead;
-}
-
-/** No disguise works for ArkType, whose object schemas accept both. They hand a record on unless told to strip it. */
-function deletesUndeclared(schema: Schema<unknown>): boolean {
-  const { vendor } = schema["~standard"];
-  return vendor === "arktype" && JSON.stringify(Reflect.get(schema, "json") ?? {}).includes('"undeclared":"delete"');
+  return { uses, records };
 }
 
 /** Reads plain data to its full depth, and returns its objects and functions. It does not look into an instance. */

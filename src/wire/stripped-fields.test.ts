@@ -296,7 +296,7 @@ it("omits them from an instance's input, whatever surrounds it and however lenie
     [z.object({ page: z.preprocess(Number, z.number()), user: User }), (user) => ({ page: "1", user })],
     [z.array(User).catch([]), (user) => [user]],
     [z.set(User), (user) => new Set([user])],
-    [z.union([User, z.array(User)]), (user) => user],
+    [z.union([z.array(User).max(9), User]), (user) => user],
   ];
   for (const [schema, inputOf] of cases) deepEqual(sent(schema, inputOf({ id: 1, hash: "x" })), inputOf({ id: 1 }));
 });
@@ -309,17 +309,27 @@ it("omits them from a copy in which a field becomes an instance", () => {
   deepEqual(sent(schema, { link: "a:b", hash: "x" }), { link: "a:b" });
 });
 
-it("validates a list of instances no more often than a single one", () => {
-  const runsFor = (length: number) => {
-    let runs = 0;
-    const schema = z.preprocess((rows) => ++runs && rows, z.array(z.object({ id: z.number() }).transform(toModel)));
-    sent(
-      schema,
-      Array.from({ length }, (_, id) => ({ id, hash: "x" })),
+it("omits them if a first step picks or renames fields, next to a URL", () => {
+  const link = z.string().transform((url) => new URL(url));
+  const owner = z.preprocess((given: { id: number }) => given.id, z.number());
+  const value = { owner: { id: 1, hash: "x" }, link: "a:b" };
+  deepEqual(sent(z.object({ owner, link }), value), { owner: { id: 1 }, link: "a:b" });
+  const upper = (row: object) =>
+    Object.fromEntries(Object.entries(row).map(([name, item]) => [name.toUpperCase(), item]));
+  deepEqual(sent(z.preprocess(upper, z.object({ LINK: link })), value), { link: "a:b" });
+});
+
+it("disguises a kind of record only once", () => {
+  let fallbacks = 0;
+  const User = z.object({ id: z.number() }).transform(toModel);
+  const schema = z.array(User.catch(() => new Model({ id: ++fallbacks })));
+  const row = { id: 1, hash: "x" };
+  for (const rows of [[row, { ...row }], [row]])
+    deepEqual(
+      sent(schema, rows),
+      rows.map(({ id }) => ({ id })),
     );
-    return runs;
-  };
-  equal(runsFor(100), runsFor(1));
+  equal(fallbacks, 1);
 });
 
 it("tells a stripped object from one that is handed on, in Valibot and ArkType too", () => {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { allListed, collectionOf, itemsOf, objectsIn, type Uses, watchUses } from "./field-uses.ts";
+import { allListed, collectionOf, itemsOf, objectsIn, type Use, type Uses, watchUses } from "./field-uses.ts";
+import { heldRecords, type MayBeHeld } from "./held-records.ts";
 import { type Schema, tryValidate } from "./standard-schema.ts";
 import { kindOf } from "./value-kinds.ts";
 
@@ -26,8 +27,8 @@ interface Needs {
 interface Omission extends Pick<Needs, "records"> {
   readonly uses: Uses;
   readonly keeps: (field: string, place: string) => boolean;
-  /** Keeps a listed field that may be in a hidden part of the output. */
-  readonly hasHiddenPart?: boolean;
+  /** Keeps a field because a hidden part of the output may hold its record. */
+  readonly mayBeHeld?: MayBeHeld | undefined;
   /** Sets the other fields to `INVALID` instead of removing them. */
   readonly invalidates?: boolean;
 }
@@ -61,20 +62,18 @@ export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value
 }
 
 function trialOf(schema: Schema<unknown>, value: unknown, output: unknown): Trial {
-  return { schema, value, output, hasHiddenPart: !isPlain(output) };
-}
-
-function isPlain(output: unknown): boolean {
-  return [...objectsIn(output)].every((object) => kindOf(object) !== undefined);
+  const hasHiddenPart = [...objectsIn(output)].some((object) => kindOf(object) === undefined);
+  return { schema, value, output, hasHiddenPart };
 }
 
 function omitUnneeded(trial: Trial, needs: Needs): unknown {
   const { schema, value, output, hasHiddenPart } = trial;
   const { records, fields } = needs;
+  const watch = watchUses(schema, value);
   const known: Omission = {
     records,
-    hasHiddenPart,
-    uses: watchUses(schema, value, hasHiddenPart),
+    uses: watch.uses,
+    mayBeHeld: hasHiddenPart ? heldRecords(schema, output, watch) : undefined,
     keeps: (field) => fields.has(field),
   };
   const kept = omitMissing(value, output, known);
@@ -158,16 +157,17 @@ function omitFromRecord(
 ): object {
   const output: Record<string, unknown> = Object(counterpart);
   const isData = omission.records.size > 0 && omission.records.has(`${depth} ${parent}`);
-  let mayBeHidden: boolean | undefined;
+  const isHeld: { [use in Use]?: boolean } = {};
   let copy: Map<string, unknown> | undefined;
   for (const name of Object.keys(given)) {
     const item = given[name];
     const isInOutput = Object.hasOwn(output, name);
     const use = isInOutput ? "named" : omission.uses(given, name);
-    if (use === "listed" && omission.hasHiddenPart === true) mayBeHidden ??= mayHide(counterpart, given);
+    if (use !== "named") isHeld[use] ??= omission.mayBeHeld?.(given, counterpart, use) === true;
     const isKept =
       use === "named" ||
-      (use === "listed" && (isData || mayBeHidden || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
+      isHeld[use] ||
+      (use === "listed" && (isData || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
     const itemOutput = isInOutput ? output[name] : undefined;
     const kept = isKept ? omitMissing(item, itemOutput, omission, depth + 1, isData ? "" : name) : INVALID;
     if (Object.is(kept, item)) continue;
@@ -176,12 +176,6 @@ function omitFromRecord(
     else copy.delete(name);
   }
   return copy === undefined ? given : Object.fromEntries(copy);
-}
-
-/** False if the record is still a plain one in the output, and has gained no field with a hidden part. */
-function mayHide(counterpart: unknown, record: object): boolean {
-  if (typeof counterpart !== "object" || counterpart === null || kindOf(counterpart) !== "record") return true;
-  return Object.entries(counterpart).some(([name, item]) => !Object.hasOwn(record, name) && !isPlain(item));
 }
 
 /** Ignores the places where two outputs for one input differ, such as a default that is the time or a random id. */
