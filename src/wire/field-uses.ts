@@ -20,7 +20,7 @@ export interface WatchedRecord {
   readonly names: ReadonlySet<PropertyKey>;
 }
 
-export interface Watch {
+export interface FieldWatch {
   readonly uses: Uses;
   readonly records: ReadonlyMap<object, WatchedRecord>;
 }
@@ -31,7 +31,7 @@ interface Watched extends WatchedRecord {
 }
 
 /** Validates a value once, and watches how the schema uses its fields. It misses a use of a field's mere presence. */
-export function watchUses(schema: Schema<unknown>, value: unknown): Watch {
+export function watchUses(schema: Schema<unknown>, value: unknown): FieldWatch {
   const records = new Map<object, Watched>();
   const collections = new Map<object, object>();
   let isValidating = true;

@@ -2,7 +2,7 @@
  * A transform may keep a record in a private field or a closure, where nothing shows which of its fields are needed.
  * That takes two things: the record itself must reach the transform, and the output must have room to hide it.
  */
-import { objectsIn, type Use, type Watch, type WatchedRecord } from "./field-uses.ts";
+import { type FieldWatch, objectsIn, type Use, type WatchedRecord } from "./field-uses.ts";
 import { type Schema, tryValidate } from "./standard-schema.ts";
 import { kindOf } from "./value-kinds.ts";
 
@@ -14,7 +14,7 @@ const VERDICTS = new WeakMap<object, Map<string, boolean>>();
 /** Whether the output may hold a record of which it lacks a field. The counterpart is at the record's place in it. */
 export type MayBeHeld = (record: object, counterpart: unknown, use: Use) => boolean;
 
-export function heldRecords(schema: Schema<unknown>, output: unknown, { records }: Watch): MayBeHeld {
+export function heldRecords(schema: Schema<unknown>, output: unknown, { records }: FieldWatch): MayBeHeld {
   const hasHolder = containsHolder(output);
   return (record, counterpart, use) => {
     if (counterpart !== undefined && Object(counterpart) !== counterpart) return false;
