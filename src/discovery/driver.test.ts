@@ -147,6 +147,8 @@ story("a restart with a clock behind wins too, and over its own departure", asyn
 story("two nodes with one key: both report it, and neither takes the network down", async (bench) => {
   const ada = await bench.open(1);
   const one = await bench.open(2, { bootstrap: ["n1:1"] });
+  // Runs are told apart by the millisecond of their start.
+  await bench.sleep(1);
   const two = await bench.open(3, { bootstrap: ["n1:1"], identity: identityOf(2) });
   await bench.sleep(10_000);
   const reports = [one, two].flatMap((node) => node.warnings.filter((text) => /duplicate identity/.test(text)));
