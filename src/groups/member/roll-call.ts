@@ -37,8 +37,8 @@ export class RollCall {
     const { raftNode } = this.#member;
     if (raftNode === undefined || this.#latest?.term !== raftNode.term || this.#latest.from !== undefined)
       return undefined;
-    const answers = [...this.#others].map((peer) => this.#answers.get(peer));
-    return answers.every((answer) => answer !== undefined) ? answers : undefined;
+    // An observer that the leader cannot reach may be missing from discovery, and still answer through another member.
+    return [...this.#others].every((peer) => this.#answers.has(peer)) ? [...this.#answers.values()] : undefined;
   }
 
   /** Only for the leader. */

@@ -67,19 +67,25 @@ scenario("an unreachable voter counts as running every schedule", async (nodes) 
   await expectProblem(nodes, "ada", "schedule-abandoned", /`nightly`/);
 });
 
-scenario("an observer that is not connected to the leader answers for its schedules", async (nodes) => {
-  const shop = await voter(nodes, "ada");
-  await observer(nodes, "bob");
-  const distant = await observer(nodes, "cyd");
-  await abandon(nodes, shop, "obsolete");
-  schedule(distant, "current");
-  await nodes.sleep(1_000);
-  nodes.cut(["cyd"], ["ada"]);
-  await nodes.sleep(15_000);
-  ok(!shop.members.some(({ id }) => id === nodes.network("cyd").peerId));
-  await nodes.sleep(SEARCHES_MS);
-  await expectProblem(nodes, "ada", "schedule-abandoned", /`obsolete` in queue/);
-});
+scenario(
+  "an observer that is not connected to the leader answers for its schedules",
+  async (nodes) => {
+    const shop = await voter(nodes, "ada");
+    await observer(nodes, "bob");
+    const distant = await observer(nodes, "cyd");
+    await abandon(nodes, shop, "obsolete");
+    schedule(distant, "current");
+    await nodes.sleep(1_000);
+    nodes.cut(["cyd"], ["ada"]);
+    await nodes.sleep(15_000);
+    ok(!shop.members.some(({ id }) => id === nodes.network("cyd").peerId));
+    await nodes.sleep(SEARCHES_MS);
+    // With this seed, the leader's discovery does not list the observer either, for two searches in a row.
+    for (let check = 0; check < 45; check++, await nodes.sleep(10_000))
+      await expectProblem(nodes, "ada", "schedule-abandoned", /`obsolete` in queue/);
+  },
+  [11],
+);
 
 scenario("a search of more schedules than fit into one question finds the one that is abandoned", async (nodes) => {
   const shop = await voter(nodes, "ada");
