@@ -218,6 +218,8 @@ const slowImport: CollectionsEpisode = async (scene) => {
 const WRITERS = 4_120;
 /** A slow link keeps the member saturated with few writes per second, which keeps the run cheap. */
 const SLOW_LINK = { fromUs: 400_000, toUs: 400_000 };
+/** The product's default. The writes in flight on a link that turns slow can take 4 s, and must arrive within half a lease. */
+const SATURATED_LEASE_MS = 15_000;
 
 /** A follower writes as fast as it can for longer than a lease lasts, and must keep its lock. No other fault may be active. */
 export const saturation: CollectionsEpisode = async (scene) => {
@@ -231,7 +233,7 @@ export const saturation: CollectionsEpisode = async (scene) => {
   const concerns = (from: string, to: string): boolean => from === node.address || to === node.address;
   const slowLink: NetworkFault = { kind: "delay", concerns, delay: SLOW_LINK };
   await scene.runOn(node, (client) =>
-    locks.withLock(client, { key: "import", waits: true }, async (lease) => {
+    locks.withLock(client, { key: "import", waits: true, leaseMs: SATURATED_LEASE_MS }, async (lease) => {
       const rows = client.group.collection(Rows);
       let isWriting = true;
       const backOff = (error: unknown): Promise<void> => {
@@ -245,7 +247,7 @@ export const saturation: CollectionsEpisode = async (scene) => {
       };
       simulation.networkFaults.begin(slowLink);
       const writing = Promise.all(Array.from({ length: WRITERS }, write));
-      await Promise.race([writing, simulation.sleep(LEASE_MS)]);
+      await Promise.race([writing, simulation.sleep(SATURATED_LEASE_MS)]);
       if (!lease.isHeld) throw new RunViolation("keeps-locks", `${node.name} lost its lock while it was saturated`);
       isWriting = false;
       simulation.networkFaults.end(slowLink);

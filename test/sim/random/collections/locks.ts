@@ -28,6 +28,8 @@ interface LockRequest {
   readonly permits?: number;
   /** Uses `acquire` instead of `tryAcquire`. */
   readonly waits: boolean;
+  /** Default: `LEASE_MS`. */
+  readonly leaseMs?: number;
   /** Limits that wait. */
   readonly timeoutMs?: number;
 }
@@ -91,15 +93,15 @@ export class LockUsage implements Usage {
 
   /** Runs `work` under the lock, if the client gets it. */
   async withLock(client: Client, request: LockRequest, work: (lease: Lease) => Promise<void>): Promise<void> {
-    const { key, permits = 1, waits, ...deadline } = request;
+    const { key, permits = 1, leaseMs = LEASE_MS, waits, ...deadline } = request;
     const { home } = client;
     const locks = home.group.collection(defineLocks(LOCKS, { permits }));
     const floor = this.holders.highestToken;
     this.keys.add(key);
     const isTimeout = (error: unknown): boolean => "timeoutMs" in deadline && MosaikError.is(error, "timeout");
     const taken = waits
-      ? await client.call("acquire", () => locks.acquire(key, { ...deadline, leaseMs: LEASE_MS }), isTimeout)
-      : await client.call("tryAcquire", (options) => locks.tryAcquire(key, { ...options, leaseMs: LEASE_MS }));
+      ? await client.call("acquire", () => locks.acquire(key, { ...deadline, leaseMs }), isTimeout)
+      : await client.call("tryAcquire", (options) => locks.tryAcquire(key, { ...options, leaseMs }));
     if (taken.type !== "ok" || taken.value === undefined) return;
     const holding = { home, key, permits, lease: taken.value };
     this.holders.add(holding, floor);
