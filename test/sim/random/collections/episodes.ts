@@ -242,8 +242,10 @@ export const saturation: CollectionsEpisode = async (scene) => {
         // Short, uneven pauses refill a free slot before another call can take it.
         return pause(client.home, client.random.between(1, 40));
       };
+      // In a busy run, the writes of all members exceed what the link delivers, and this one falls behind until it recovers.
+      const patient = { timeoutMs: 2 * SATURATED_LEASE_MS };
       const write = async (): Promise<void> => {
-        while (isWriting && isAlive(client.home)) await rows.set(0, 0).catch(backOff);
+        while (isWriting && isAlive(client.home)) await rows.set(0, 0, patient).catch(backOff);
       };
       simulation.networkFaults.begin(slowLink);
       const writing = Promise.all(Array.from({ length: WRITERS }, write));
