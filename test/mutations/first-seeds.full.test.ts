@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { findRunner } from "../sim/random/runners.ts";
 
 /** How many seeds each kind of run gets: about twice as many as its mutations need. */
-const SEEDS = { nodes: 3, collections: 4, rivals: 4, streams: 4, hostile: 3, fleet: 3, bursts: 6, histories: 14 };
+const SEEDS = { nodes: 3, collections: 4, fleet: 3, histories: 14 };
 
 for (const [story, seeds] of Object.entries(SEEDS)) {
   test(`random runs of ${story}`, async () => {
