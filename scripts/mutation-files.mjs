@@ -4,7 +4,7 @@
 //
 //     test: FILE      the test file that fails with the patch and passes without it
 //     case: TEXT      optional: runs only the tests of that file whose names contain this text
-//     story: NAME     optional: the `--story` with which random runs search for the bug. Without it, `test:release` does not search
+//     story: NAME     optional: the `--story` with which random runs search for the bug. Without it, they do not
 //
 // Then each change has its file, the old text and the new text:
 //
