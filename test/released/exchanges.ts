@@ -27,8 +27,6 @@ export function testExchanges(version: string): void {
   test(`a gateway answers each request of a ${version} client with every field that ${version} sent`, () => {
     const pinned = pinnedExchanges();
     for (const { request, reply } of recording<Exchange[]>(version, "gateway")) {
-      // The options of Redis are an error since 0.13.0.
-      if (request.includes('"NX"')) continue;
       // Some requests occur twice, and later versions may insert others.
       const today = pinned.splice(0, pinned.findIndex((one) => one.request === request) + 1).at(-1);
       equal(today?.request, request);

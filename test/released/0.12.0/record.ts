@@ -8,16 +8,11 @@ import { run } from "../../features/operate/series-kit.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
 import { readFolder, withFolder, withNode } from "../0.7.0/folders.ts";
-import { pinnedExchanges } from "../exchanges.ts";
 import { saverInto } from "../recordings.ts";
 import { recordMessages } from "../samples.ts";
 import { copyOf, exportOf, simulated } from "../stored-nodes.ts";
-import { takeWhileBehind } from "./behind.ts";
-import { SCENES } from "./inspection.ts";
 import { contentOf, fillMarket, openMarket } from "./market.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
-import { TASKS } from "./operator.ts";
-import { sendTransactions, sendUpdates } from "./requests.ts";
 
 export type RecordedMarket = Awaited<ReturnType<typeof recordMarket>>;
 export type RecordedBackups = Awaited<ReturnType<typeof recordBackups>>;
@@ -76,19 +71,9 @@ function recordBackups(home: string) {
   });
 }
 
-async function playEach(scenes: Readonly<Record<string, (nodes: Nodes) => Promise<unknown>>>): Promise<object> {
-  const results: Record<string, unknown> = {};
-  for (const [name, play] of Object.entries(scenes)) results[name] = await simulated(play);
-  return results;
-}
-
 const save = saverInto(process.argv[2] as string);
 
 save("messages", recordMessages(SAMPLES, CONSTANTS));
-save("gateway", pinnedExchanges());
-save("requests", await playEach({ transactions: sendTransactions, updates: sendUpdates, behind: takeWhileBehind }));
-save("operator", await playEach(TASKS));
-save("inspection", await playEach(SCENES));
 save("stores", {
   log: await simulated((nodes) => recordMarket(nodes, 100_000)),
   snapshot: await simulated((nodes) => recordMarket(nodes, 8)),

@@ -6,7 +6,7 @@ import { expectErrors, scenario } from "../../support/groups/nodes.ts";
 import { deployer } from "../../support/groups/redeploy.ts";
 
 const release = await releaseWith<Build & { defineMachine: typeof defineMachine }>(
-  "0.12.0",
+  "0.13.0",
   'export { defineMachine } from "./src/groups/index.ts";',
 );
 const tillMachine = (price: number, define = defineMachine) =>
@@ -20,7 +20,7 @@ const tillMachine = (price: number, define = defineMachine) =>
     queries: { cents: (state) => state.cents },
   });
 
-scenario("a diverged member of 0.12.0 is compared with today's members, and repaired", async (nodes) => {
+scenario("a diverged member of 0.13.0 is compared with today's members, and repaired", async (nodes) => {
   const deploy = deployer(nodes, 3);
   const code = { ...THIS_CODE, compareEveryMs: 2_000 };
   const ada = await deploy("ada", tillMachine(1_200), { code });

@@ -99,7 +99,7 @@ async function office(nodes: Nodes) {
   };
 }
 
-/** A node with tags, a zone, an outbox, a queue that follows a list, an unjoined store and a hidden group. */
+/** A node with tags, a zone, an outbox, a queue that follows a list, a continuous backup, an unjoined store and a hidden group. */
 async function house(nodes: Nodes) {
   const groupSecret = "the secret of the hidden group";
   const disk = new FileDisk(nodes.world.random.fork("disk"));
@@ -115,6 +115,7 @@ async function house(nodes: Nodes) {
   await closed.close();
   await nodes.sleep(90_000);
   const visit = await visitOf(nodes);
+  await visit.backUp({ group: auctions.id, step: "revision", intervalMs: 60_000 }, undefined);
   return {
     report: await visit.askAboutGroups(TOPIC.report, 0, secretsOf(groupSecret)),
     listing: (await visit.backUp({ group: auctions.id, step: "describe" }, undefined)).document,

@@ -1,7 +1,7 @@
 // The requests over HTTP that the gateway exchanges and the samples of libsql leave out.
 import { z } from "zod";
 import { defineCell, defineMap } from "../../../src/index.ts";
-import { serveOne, TOKEN } from "../../features/gateway/kit.ts";
+import { SESSION, serveOne, TOKEN } from "../../features/gateway/kit.ts";
 import type { Nodes } from "../../support/groups/nodes.ts";
 import { exchange } from "../0.6.0/libsql.ts";
 
@@ -28,4 +28,20 @@ export async function sendUpdates(nodes: Nodes) {
     ["", "transaction", { checks: [["owner", null, 0]], writes: [["owner", "set", user]] }],
   ];
   return (await post({ calls })).map(({ result, accepted }) => ({ result, accepted }));
+}
+
+/** Adds two jobs after a cancelled one, and asks for each as a worker. Returns the ids of the jobs that the workers get. */
+export async function takeAfterFailure(nodes: Nodes) {
+  const { numbered, post } = await serveOne(nodes);
+  const after = [{ queue: "mails", id: "draft" }];
+  await numbered(1, ["mails", "add", "", { id: "draft" }], ["mails", "add", "", { id: "apology", after }]);
+  await numbered(3, ["mails", "cancel", "draft"]);
+  const take = async (options: object): Promise<string[]> => {
+    const call = ["mails", "take", { after: 0, waitMs: 0, concurrency: 1, attempts: 5, leaseMs: 15_000, ...options }];
+    const [{ result }] = await post({ session: SESSION, calls: [call] });
+    return result.jobs.map(({ id }: { id: string }) => id);
+  };
+  const byWorker = await take({ worker: "lenient", runAfterFailure: true });
+  await numbered(4, ["mails", "add", "", { id: "report", after, runAfterFailure: true }]);
+  return { byWorker, byJob: await take({ worker: "strict" }) };
 }

@@ -1,3 +1,3 @@
 import { testExchanges } from "../exchanges.ts";
 
-testExchanges("0.12.0");
+testExchanges("0.13.0");

@@ -9,16 +9,16 @@ import { missingIn, recording } from "../recordings.ts";
 import { simulated } from "../stored-nodes.ts";
 import { type Documents, SCENES } from "./inspection.ts";
 
-const RECORDED = recording<Documents>("0.12.0", "inspection");
+const RECORDED = recording<Documents>("0.13.0", "inspection");
 const { cluster, office, diner } = RECORDED;
 
 for (const name of Object.keys(SCENES) as (keyof Documents)[]) {
-  test(`a report of 0.12.0 is read with all its values: ${name}`, () => {
+  test(`a report of 0.13.0 is read with all its values: ${name}`, () => {
     const { report } = RECORDED[name];
     deepEqual(missingIn(readReport(report), report, JSON.stringify), []);
   });
 
-  test(`a node still sends every field that the CLI of 0.12.0 received, with the same type: ${name}`, async () => {
+  test(`a node still sends every field that the CLI of 0.13.0 received, with the same type: ${name}`, async () => {
     const today = await simulated<unknown>(SCENES[name]);
     deepEqual(
       missingIn(today, RECORDED[name], (leaf) => typeof leaf),
@@ -27,7 +27,7 @@ for (const name of Object.keys(SCENES) as (keyof Documents)[]) {
   });
 }
 
-test("a report of 0.12.0 shows its lost voter", () => {
+test("a report of 0.13.0 shows its lost voter", () => {
   const report = readReport(cluster.report);
   const reports = [{ ...report, receivedMs: report.atMs, events: readEvents(cluster.events) }];
   const { verdict, groups, problems } = clusterStatusOf({ atMs: report.atMs, reports, unasked: [], leftOut: 0 });
@@ -39,18 +39,18 @@ test("a report of 0.12.0 shows its lost voter", () => {
   match(problems.find(({ code }) => code === "voter-lost")?.message ?? "", /cyd/);
 });
 
-test("the events, history and timers of 0.12.0 are read", () => {
+test("the events, history and timers of 0.13.0 are read", () => {
   equal(readEvents(cluster.events).at(-1)?.code, "voter-lost");
   deepEqual(readHistory(cluster.history)[0]?.points[1], {
     atMs: Date.UTC(2026, 0, 1, 0, 0, 10),
     position: 6,
     calls: 4,
-    callsMs: 52,
+    callsMs: 43,
   });
   deepEqual(missingIn(readTimerList(diner.timers), diner.timers, JSON.stringify), []);
 });
 
-test("the contents of collections of 0.12.0 are read", () => {
+test("the contents of collections of 0.13.0 are read", () => {
   deepEqual(
     readCollection(cluster.map).items.map(({ key, value }) => [key, value && storedValue(value)?.value]),
     [
@@ -64,7 +64,7 @@ test("the contents of collections of 0.12.0 are read", () => {
   );
 });
 
-test("the jobs and schedules of 0.12.0 are read", () => {
+test("the jobs and schedules of 0.13.0 are read", () => {
   deepEqual(Object.fromEntries(readCollection(office.jobs).items.map(({ key, job }) => [key, job?.state])), {
     ...{ waiting: "waiting", delayed: "delayed", retried: "delayed", blocked: "blocked", running: "running" },
     ...{ done: "done", failed: "failed", cancelled: "cancelled" },
@@ -78,7 +78,7 @@ test("the jobs and schedules of 0.12.0 are read", () => {
   deepEqual([schedules, items.map(({ key }) => key)], [1, ["kept"]]);
 });
 
-test("a search finds the same jobs as in 0.12.0, and a group without timers sends the same refusal", async () => {
+test("a search finds the same jobs as in 0.13.0, and a group without timers sends the same refusal", async () => {
   const foundIn = (document: unknown) => {
     const { matched, items } = readCollection(document);
     return [matched, ...items.map(({ key, job }) => [key, job?.idempotencyKey?.length])];
