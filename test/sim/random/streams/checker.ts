@@ -17,6 +17,8 @@ export interface ProducerRecord {
   offered: number;
   /** The number of offered values without an outcome. */
   waiting: number;
+  /** An upper bound on the encoded size of all values that were taken. */
+  takenBytes: number;
   /** A consumer that got a value after this place loses nothing more, if its producer waits for it. */
   calmFrom: number;
 }
@@ -74,14 +76,15 @@ export class StreamJudge {
   begin(lagging: Lagging, from: PeerId): ProducerRecord {
     const calmFrom = this.#isCalm ? 0 : Number.POSITIVE_INFINITY;
     const life = this.#producers.size + 1;
-    const record = { life, from, lagging, outcomes: [], offered: 0, waiting: 0, calmFrom };
+    const record = { life, from, lagging, outcomes: [], offered: 0, waiting: 0, takenBytes: 0, calmFrom };
     this.#producers.set(life, record);
     return record;
   }
 
-  settle(record: ProducerRecord, place: number, outcome: "taken" | "refused"): void {
+  settle(record: ProducerRecord, place: number, outcome: "taken" | "refused", bytes: number): void {
     record.outcomes[place] = outcome;
     record.waiting--;
+    if (outcome === "taken") record.takenBytes += bytes;
     if (outcome === "taken") this.#taken++;
     else this.#refused++;
   }

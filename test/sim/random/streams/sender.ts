@@ -4,6 +4,9 @@ import type { ProducerRecord } from "./checker.ts";
 import { oddOf, type Parcel, type ParcelStream } from "./plan.ts";
 import { expectEnd, GIVEN_UP, Program, pauseOf, type StreamRunContext } from "./stage.ts";
 
+/** An encoded parcel is at most this much larger than its pad. */
+const PARCEL_BYTES_MAX = 100;
+
 /**
  * A producer's program. It sends in bursts over one or several handles, and does not wait for each value before the next. At times it closes one
  * handle or all of them while values still wait, and opens new ones.
@@ -96,19 +99,20 @@ export class Sender extends Program {
     const place = ++record.offered;
     const parcel = Object.assign(this.#parcel, { life: record.life, place, pad: "x".repeat(this.#drawSize()) });
     parcel.odd = oddOf(place);
+    const bytes = parcel.pad.length + PARCEL_BYTES_MAX;
     record.waiting++;
     try {
       if (random.chance(1, 4)) {
-        evaluate.settle(record, place, producer.trySend(parcel) === "queued" ? "taken" : "refused");
+        evaluate.settle(record, place, producer.trySend(parcel) === "queued" ? "taken" : "refused", bytes);
         return;
       }
       const controller = new AbortController();
       const isImpatient = !isHealed && random.chance(1, 3);
       if (isImpatient) this.node.machine.env.after(random.between(1, 3_000), () => controller.abort(GIVEN_UP));
       await waits.watch(this.node, "send", producer.send(parcel, { signal: controller.signal }));
-      evaluate.settle(record, place, "taken");
+      evaluate.settle(record, place, "taken", bytes);
     } catch (error) {
-      evaluate.settle(record, place, "refused");
+      evaluate.settle(record, place, "refused", bytes);
       expectEnd(error);
     }
   }
