@@ -45,6 +45,11 @@ export class Liveness {
     await members.expect("the group can lose any member", () => nodes.every((node) => members.canLose([node])));
     const lost = pickExpendable(nodes, (some) => members.canLose(some));
     await this.#writeInParts(this.#random.pick(members.homes));
+    // A member counts the lease from when it applies the holder's last step, and a slow link may still carry that write.
+    const position = Math.max(...members.homes.map(({ db }) => db.group.position));
+    await members.expect("all have the large write", () =>
+      members.homes.every(({ db }) => db.group.position >= position),
+    );
     await this.#killWithLock(members.homes.filter(({ node }) => lost.includes(node)));
     await this.#expectService();
     if (!plan.isDurable) return;
