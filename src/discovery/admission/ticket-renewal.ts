@@ -52,6 +52,8 @@ interface Holding {
   ticket: Ticket;
   /** By the wall clock. */
   dueMs: number;
+  /** When a failed renewal is retried at the latest, by the monotonic clock, because the wall clock may be set back. */
+  retryAtMs: number;
   failures: number;
   isAsking: boolean;
 }
@@ -93,7 +95,8 @@ export class TicketRenewal {
       // Renewals run in the async context of the call that passed the function.
       const source = typeof given === "function" ? bindContext(given) : given;
       const ticket = tickets[at] as Ticket;
-      return { source, place: at + 1, ticket, dueMs: this.#renewalTimeOf(ticket), failures: 0, isAsking: false };
+      const dueMs = this.#renewalTimeOf(ticket);
+      return { source, place: at + 1, ticket, dueMs, retryAtMs: 0, failures: 0, isAsking: false };
     });
     if (this.#isChecking || this.#holdings.every(({ ticket }) => ticket.expires === undefined)) return;
     this.#isChecking = true;
@@ -112,11 +115,11 @@ export class TicketRenewal {
   }
 
   #renewIfDue(): void {
-    const nowMs = this.#init.env.clock.wallMs();
+    const { clock } = this.#init.env;
+    const nowMs = clock.wallMs();
     for (const holding of this.#holdings) {
-      // A clock that was set back must not delay a retry.
-      if (holding.failures > 0) holding.dueMs = Math.min(holding.dueMs, nowMs + RETRY_MS.maxMs);
-      if (nowMs < holding.dueMs || holding.isAsking) continue;
+      const isRetryDue = holding.failures > 0 && clock.monotonicMs() >= holding.retryAtMs;
+      if ((nowMs < holding.dueMs && !isRetryDue) || holding.isAsking) continue;
       if (typeof holding.source === "function") this.#scope.spawn(() => this.#renewTicket(holding));
       else
         this.#reportRenewalProblem(
@@ -142,7 +145,9 @@ export class TicketRenewal {
       if (this.#scope.isClosed || !this.#holdings.includes(holding)) return;
       logger.debug({ cause }, "failed to renew a ticket");
       holding.failures += 1;
-      holding.dueMs = env.clock.wallMs() + this.#retryMs(holding);
+      const delayMs = this.#retryMs(holding);
+      holding.dueMs = env.clock.wallMs() + delayMs;
+      holding.retryAtMs = env.clock.monotonicMs() + delayMs;
       this.#reportRenewalProblem(
         holding,
         `cannot be renewed (${reasonOf(cause)})`,

@@ -3,7 +3,7 @@ import { equal, ok } from "node:assert/strict";
 import { TicketObjection } from "../../../src/discovery/index.ts";
 import type { PeerId, Ticket } from "../../../src/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
-import { Issuer, knows, linksWith, meet } from "./kit.ts";
+import { HOUR_MS, Issuer, knows, linksWith, meet } from "./kit.ts";
 
 const OLD = "the old secret of this network";
 const NEW = "the new secret of this network";
@@ -27,6 +27,20 @@ scenario("a ticket function that has failed is called again before the ticket ex
   await nodes.start("ada", { tickets });
   await nodes.sleep(89_000);
   equal(calls, 3);
+});
+
+scenario("a clock that is set back does not delay the retry of a renewal", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const ada = await nodes.start("ada", { tickets: (self) => issuer.ticket(self, 20_000) });
+  // By this clock, each new ticket has already expired.
+  nodes.world.node("ada").jumpWallClock(HOUR_MS);
+  await nodes.sleep(30_000);
+  const problems = () => ada.status().problems.filter(({ code }) => code === "ticket");
+  equal(problems().length, 1);
+  nodes.world.node("ada").jumpWallClock(-HOUR_MS);
+  // Once a ticket has expired, retries are 5 s apart, and the node checks for them once a second.
+  await nodes.sleep(6_000);
+  equal(problems().length, 0);
 });
 
 scenario("a newcomer is admitted within 5 s after the key server is back", async (nodes) => {
