@@ -63,7 +63,7 @@ interface StoreBase {
 }
 
 const DAY_MS = 86_400_000;
-/** The stored field that keeps an id whose key is a hash. Since 0.3.0. */
+/** The stored field that keeps an id whose key is a hash. */
 const LONG_ID = "\0id";
 /**
  * `@fastify/session` has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie`

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { LIMITS } from "../env/index.ts";
 
-/** No URL, header or cookie can contain a NUL, so ordinary keys do not start with this. Since 0.3.0. */
+/** No URL, header or cookie can contain a NUL, so ordinary keys do not start with this. */
 const HASHED = "\0sha256:";
 
 /**

@@ -43,8 +43,7 @@ export class ReplyBuilder {
 
   /**
    * @param result - from `encodeRead`
-   * @param idempotencyKeys - those of the jobs in the result, also encoded. They are sent next to it, so that the jobs
-   * that an older client returns keep their fields
+   * @param idempotencyKeys - those of the jobs in the result, also encoded. They are sent next to it
    */
   setRead(index: number, position: number, result: string, idempotencyKeys: readonly string[]): void {
     const keys = idempotencyKeys.length === 0 ? "" : `,"idempotencyKeys":[${idempotencyKeys.join(",")}]`;

@@ -153,7 +153,7 @@ const groupReport = object({
   missingIds: optional(texts),
   /** A new node has the address or the name of a missing voter. */
   hasReplacedVoter: optional(boolean),
-  /** This member keeps the group's data in memory, and is no observer. Since 0.13.0. */
+  /** This member keeps the group's data in memory, and is no observer. */
   isInMemory: optional(boolean),
   /** Commands that this member applied. */
   position: optional(number),
@@ -310,7 +310,7 @@ export const readReport = object({
   upMs: number,
   /** The memory of the whole process. Undefined in a simulation. */
   memoryBytes: optional(number),
-  /** The absolute path of the data directory, if the node has one. Since 0.13.0. */
+  /** The absolute path of the data directory, if the node has one. */
   dataDir: optional(text),
   /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),

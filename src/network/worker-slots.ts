@@ -27,7 +27,7 @@ const PORT_MAX = 65_535;
 const SLOTS_MAX = 256;
 /**
  * A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was
- * last in use. Since 0.3.0.
+ * last in use.
  */
 const LAST_USED = "last-used";
 const TOUCH_EVERY_MS = 1_000;

@@ -17,14 +17,11 @@ export const STREAM_FRAME = {
    * Values with contiguous sequences: the sequence of the first one (varint), then each value behind its length (u32).
    */
   values: 17,
-  /**
-   * Frames of this kind and above are skipped by peers that do not know them. A peer without `SECTION.abilities` ends
-   * the link instead.
-   */
+  /** Frames of this kind and above are skipped by peers that do not know them. */
   skippable: 128,
   /**
-   * Since 0.13.0. A consumer that has paused its link is still reading earlier values. The producer could not tell,
-   * because the link buffers many. Empty, and sent at most once per second.
+   * A consumer that has paused its link is still reading earlier values. The producer could not tell, because the
+   * link buffers many. Empty, and sent at most once per second.
    */
   reading: 128,
 } as const;

@@ -132,7 +132,7 @@ const LATER_PROOFS = 0x8000_0000;
 export const NAME_OR_SECRET = "the name of the network or the secret differs";
 /**
  * The section of every hello that names the sender's release, in UTF-8, so that a later release can refuse one that is
- * too old. Since 0.13.0.
+ * too old.
  */
 const RELEASE_SECTION = 0;
 const RELEASE = new TextEncoder().encode(VERSION);

@@ -1,8 +1,8 @@
 // The MessagePack tokens that mosaik writes and reads. They must never change, because logs and snapshots contain them.
 
 /**
- * Determines where an encoded value may appear. Form 2 (since 0.2.0) adds values such as NaN and `Set`. A log of format
- * 1 must not contain it.
+ * Determines where an encoded value may appear. Form 2 adds values such as NaN and `Set`. A log of format 1
+ * must not contain it.
  *
  * A value has exactly one encoding. It is written in form 1 if that can hold it.
  */

@@ -124,7 +124,7 @@ for (const [what, acceptsPacing, frame] of [
   });
 }
 
-test("a receipt of 0.10.0 has no blocked time, and a newer one appends it", () => {
+test("a receipt appends the blocked time only if it is known", () => {
   deepEqual(RECEIPT.decode(Uint8Array.of(7, 7, 7, 7)), { clockMs: 0x07070707 });
   deepEqual([...RECEIPT.encode({ clockMs: 0x07070707, blockedMs: 0 })], [7, 7, 7, 7, 0, 0, 0, 0]);
 });

@@ -50,7 +50,7 @@ export type SocketEnvelope = Readonly<{
   server: string;
   /** Set if it is for a single server. */
   to?: string | undefined;
-  /** How many broadcasts the sender has recorded for recovery, including this one. 0.12.0 relies on it. */
+  /** How many broadcasts the sender has recorded for recovery, including this one. */
   recorded?: number;
   message?: ClusterMessage;
   part?: Readonly<{ index: number; count: number; bytes: Uint8Array }>;

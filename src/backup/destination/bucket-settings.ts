@@ -88,7 +88,7 @@ function* findWarnings(
   names: VariableNames,
   used: Readonly<Record<"region" | "endpoint", string | undefined>>,
 ): Generator<string, void, void> {
-  // Amazon's tools read these too, but doing so would move the backups that 0.8.0 has started.
+  // Amazon's tools read these too, but doing so would move existing backups.
   const ignored = { endpoint: "AWS_ENDPOINT_URL_S3", region: "AWS_DEFAULT_REGION" };
   for (const setting of ["endpoint", "region"] as const) {
     if (names[setting] === OWN_NAMES[setting]) continue;

@@ -20,9 +20,9 @@ export interface ManifestGroup {
   /** In lowercase hex. */
   readonly sha256: string;
   readonly position: number;
-  /** False for an in-memory group. Missing if the node or the command is older than 0.8.0. */
+  /** False for an in-memory group. Missing in a backup of 0.7.0. */
   readonly onDisk?: boolean;
-  /** Identifies the history of a group on disk. Missing if the node or the command is older than 0.9.0. */
+  /** Identifies the history of a group on disk. Missing in a backup of 0.8.0 or earlier. */
   readonly incarnation?: string;
 }
 
@@ -33,7 +33,7 @@ export interface Manifest {
   /** When the backup started, in ISO 8601. */
   readonly createdAt: string;
   readonly groups: readonly ManifestGroup[];
-  /** The groups that `--except` named, if any. Since 0.8.0. */
+  /** The groups that `--except` named, if any. */
   readonly except?: readonly string[];
 }
 

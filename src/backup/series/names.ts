@@ -2,8 +2,8 @@
  * The names of the files in a series. A point is one backup, and a chain is a full backup with its increments.
  *
  * A point's id is `TIME-CHAIN-RANDOM`, so ids sort by time, two commands never write the same file, and a listing
- * suffices to expire a chain. Since 0.9.0, an increment's RANDOM starts with a digest of its history, so a listing also
- * shows where the history may have changed.
+ * suffices to expire a chain. An increment's RANDOM starts with a digest of its history, so a listing also shows
+ * where the history may have changed.
  */
 import { createHash, randomBytes } from "node:crypto";
 

@@ -17,7 +17,7 @@ export interface PointContent {
   readonly id: string;
   /** When the destination had all pages, in ISO 8601. */
   readonly completedAt: string;
-  /** The host or the node that was backed up. Since 0.9.0. */
+  /** The host or the node that was backed up. */
   readonly host?: string | undefined;
   /** Null for a full backup. */
   readonly base: { readonly id: string; readonly sha256: string } | null;

@@ -2,7 +2,7 @@ import { mosaikError } from "../../env/index.ts";
 import type { Access } from "../member/access-types.ts";
 import type { NewJob } from "../state/queue/index.ts";
 
-/** Whether a member of 0.12.0 would halt at this job. */
+/** Whether this job has an option that version 5 lacks. */
 export function needsVersion6({ job }: NewJob): boolean {
   return job.extras?.runAfterFailure === true;
 }

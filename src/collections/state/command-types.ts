@@ -45,7 +45,7 @@ export interface Write {
   readonly call: number;
   /** The client has the answers of its calls up to this one, except for the doubtful ones. */
   readonly settled: number;
-  /** Calls that ended without an answer. Only 0.2.0 lists any: later versions leave such calls unsettled. */
+  /** Calls that ended without an answer. Only a log of 0.2.0 lists any, because members leave them unsettled. */
   readonly doubtful: readonly number[];
   /** The number of the call's first attempt, which identifies its place in the line. See `KeyWaitQueue`. */
   readonly first: number;

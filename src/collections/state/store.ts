@@ -99,10 +99,7 @@ export abstract class Store {
   finishedJobBytes = 0;
   /** The position of the command that is being applied. */
   position = 0;
-  /**
-   * The version that the group had agreed on at the command being applied. `apply` must match 0.2.0 at version 1, and
-   * 0.3.0 at version 2.
-   */
+  /** The version that the group had agreed on at the command being applied. `apply` never changes within a version. */
   version = 1;
   /** The group's time. */
   timeMs = 0;

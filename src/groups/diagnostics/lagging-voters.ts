@@ -23,7 +23,7 @@ interface Lag {
 
 /**
  * Reports voters that are reachable, but lack entries and have made no progress for 30 seconds, whatever the cause. A
- * leader watches its followers. A follower watches itself, because leaders may change or run an earlier version.
+ * leader watches its followers. A follower watches itself, because leaders may change.
  */
 export class LaggingVoters {
   readonly #context: Context;

@@ -1,5 +1,4 @@
-// Since 0.8.0, digests of the state may follow the index in a no-op of `encodeApplied`. Earlier releases do not read
-// past the index.
+// Digests of the state may follow the index in a no-op of `encodeApplied`.
 import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { encodeApplied, NOOP_APPLIED } from "./failure-records.ts";
@@ -22,7 +21,7 @@ export interface DigestRecord {
   readonly rest: number;
   /**
    * Identifies a run of records that every replay must match, by the index of its first one. Undefined if a member's
-   * state may have differed from the leader's all along. Since 0.13.0, at the end, where earlier releases do not read.
+   * state may have differed from the leader's all along.
    */
   readonly series?: number | undefined;
 }
@@ -39,7 +38,7 @@ export function encodeDigestRecord(record: DigestRecord): Uint8Array {
 }
 
 /**
- * The last record in these entries. One that cannot be read is skipped, as by earlier releases, because no state
+ * The last record in these entries. One that cannot be read is skipped, because no state
  * depends on it.
  *
  * @param upTo - records of a later state are skipped too

@@ -165,8 +165,8 @@ export const UNSTORED_TIME_MS_MAX = 1_000;
 const NO_SESSION = 0;
 
 /**
- * The data of a commands entry that only advances the group's time. Every release takes the time from such an entry,
- * and skips its one empty command, because the session is unknown. Written since 0.4.0.
+ * The data of a commands entry that only advances the group's time. A replica takes the time from such an entry, and
+ * skips its one empty command, because the session is unknown.
  */
 export function encodeTime(timeMs: number): Uint8Array {
   const batches = [{ count: 1, bytes: Uint8Array.of(0), start: 0, end: 1 }];

@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry } from "../../raft/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 
-/** The first byte of the no-op. `failure-records.ts` has the other values. Since 0.5.0. */
+/** The first byte of the no-op. `failure-records.ts` has the other values. */
 const NOOP_JOIN_ORDER = 9;
 
 /** The most peers that a record lists. */

@@ -2,7 +2,7 @@ import { ENTRY_NOOP, type Entry } from "../../raft/index.ts";
 import { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { abbreviate } from "../machine/signature.ts";
 
-/** The first byte of the no-op. `failure-records.ts` has the other values. Since 0.4.0. */
+/** The first byte of the no-op. `failure-records.ts` has the other values. */
 const NOOP_MACHINE = 8;
 /** The size of a name in a record. Two must fit where a snapshot has space for one name. */
 const NAME_BYTES_MAX = 120;
@@ -57,7 +57,7 @@ export function lastMachineIn(entries: readonly Entry[]): LoggedMachine | undefi
 }
 
 /**
- * A snapshot holds the record in place of the state machine's name. Since 0.4.0.
+ * A snapshot holds the record in place of the state machine's name.
  */
 export function snapshotNameOf({ name, codec }: MachineRecord): string {
   return `\0${name}\0${codec}`;

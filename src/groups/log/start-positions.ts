@@ -21,8 +21,7 @@ export interface HistoryStart {
 export const START_MAX = 4e15;
 
 // The start is part of the incarnation's id, because every version stores that id unchanged, in the first entry and in
-// each snapshot. The id is 32 random hex digits, the marker, two digits of flags, and 14 digits of the start. Since
-// 0.3.0.
+// each snapshot. The id is 32 random hex digits, the marker, two digits of flags, and 14 digits of the start.
 const MARKER = Buffer.from("mosaikhs").toString("hex");
 const RANDOM_DIGITS = 32;
 const FLAG = { position: 1, term: 2 } as const;

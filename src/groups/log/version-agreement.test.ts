@@ -178,14 +178,14 @@ describe("signatures", () => {
     );
   });
 
-  it("a class's list is encoded as names that no command of 0.12.0 has", () => {
+  it("a class's list is encoded as names with a prefix", () => {
     const listed: Support = { ...support(2, ["\0outbox a", "add"]), isListed: true };
     const writer = new ByteWriter();
     writeSupport(writer, listed);
     const text = "\x01\x02\x03\x02\0=\x05\0=add\x09\0outbox a";
     equal(Buffer.from(writer.finish()).toString(), text);
     deepEqual(readSupport(new ByteReader(Buffer.from(text))), listed);
-    // A leader of 0.12.0 adds its `addedCommands` without the prefix.
+    // A stored agreement may also have the `addedCommands` of 0.12.0, without the prefix.
     const mixed = readSupport(new ByteReader(Buffer.from("\x01\x02\x04\x02\0=\x05\0=add\x03abs\x03add")));
     deepEqual(mixed, { ...support(2, ["abs", "add"]), isListed: true });
   });

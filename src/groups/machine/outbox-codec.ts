@@ -1,5 +1,5 @@
 /**
- * The two things that an outbox stores: acknowledgements in the log, and pending messages in snapshots. Since 0.9.0.
+ * The two things that an outbox stores: acknowledgements in the log, and pending messages in snapshots.
  */
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter } from "../../wire/index.ts";

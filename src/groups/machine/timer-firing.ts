@@ -1,6 +1,6 @@
 /**
  * A *firing* is one of the application's commands that runs only if its timer is still set and due. Its bytes name the
- * timer first. Since 0.10.0.
+ * timer first.
  */
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";

@@ -9,8 +9,7 @@ type Call = MemberFrame & { type: "roll-call" };
 type Reply = MemberFrame & { type: "roll-call-reply" };
 
 /**
- * Lets the leader ask every member about its process, and learn whether all of them have answered. Members before 0.12.0
- * never answer.
+ * Lets the leader ask every member about its process, and learn whether all of them have answered.
  *
  * Most observers are not connected to the leader, so each member passes a new call on to the observers that it is
  * connected to, and their replies go back the same way. Only the latest call counts, so none can circulate.

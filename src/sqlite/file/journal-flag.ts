@@ -1,10 +1,7 @@
 /**
  * While its journal holds commits, a member's file has an extra page after those that its header counts, so that a copy
  * shows that it is incomplete. SQLite ignores that page, a checkpoint removes it, and backups and transfers copy only
- * the counted pages.
- *
- * The flag must never be next to an empty journal, because 0.5.0 would then take it for a page of the database, and put
- * it into its backups.
+ * the counted pages. The flag is never next to an empty journal.
  */
 import type { SyncFile } from "../../storage/index.ts";
 import { countedBytes, isIntact, LOCK_PAGE, PAGE_BYTES, stamp } from "../sql/pages.ts";

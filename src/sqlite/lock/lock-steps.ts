@@ -1,7 +1,7 @@
 /**
  * A command that concerns the writer lock: a seed, the byte 0x80 in place of the version, one byte with its kind, and a
- * slot's id in eight bytes. A `commit`, a `resend` and a `pass` continue with a whole SQL command. Since 0.6.0, and only
- * sent from version 2 on. Since 0.13.0: `pass`, from version 4 on.
+ * slot's id in eight bytes. A `commit`, a `resend` and a `pass` continue with a whole SQL command. The steps need
+ * version 2, and `pass` needs version 4.
  */
 import { CALLER_BYTES, SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";

@@ -1,7 +1,6 @@
 /**
  * A step of a command that is too large for one log entry: the command's seed, the byte 0x81 in place of the version,
- * one byte with the kind, and an offset in four bytes. A `part` continues with its data. Since 0.7.0, and only sent at
- * version 3.
+ * one byte with the kind, and an offset in four bytes. A `part` continues with its data. The steps need version 3.
  */
 import { SEED_BYTES } from "../sql/command-format.ts";
 import { bufferOf } from "../sql/pages.ts";

@@ -9,10 +9,7 @@ import { codeOf } from "./file-system.ts";
 
 /** Every version looks for these names, so they must not change. */
 export const LOCK_NAME = /^lock-[0-9a-f]{8}\.sock$/;
-/**
- * The pid is in the low 22 bits of the name's number. Since 0.4.0; earlier versions take it for random, so they cannot
- * detect a paused owner.
- */
+/** The pid is in the low 22 bits of the name's number. */
 const PIDS = 2 ** 22;
 const PS = { env: { LC_ALL: "C", TZ: "UTC" }, timeout: 5_000, killSignal: "SIGKILL" } as const;
 /** Some file systems round their timestamps. */

@@ -4,7 +4,7 @@ import { crc32c } from "../file/crc32c.ts";
 import type { Storage, StorageWrite } from "../types.ts";
 import type { LogStore, LogStoreEntry } from "./log-store.ts";
 
-/** The kinds of the ledger's records. Since 0.7.0. */
+/** The kinds of the ledger's records. */
 const CHECKSUM = 1;
 const COPY = 2;
 

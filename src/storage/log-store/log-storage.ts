@@ -17,7 +17,7 @@ const METHODS = [
   "prunePrefix",
   "resetTo",
 ] as const;
-/** The file that marks a log store as claimed. Since 0.7.0. */
+/** The file that marks a log store as claimed. */
 const CLAIM_FILE = "log-store-1";
 
 /** Where `logStorage` keeps the data that is not in the log store. */

@@ -21,7 +21,7 @@ const RETRY_MS = { firstMs: 6_000, maxMs: 3_600_000 };
  */
 const STEADY_MS = 600_000;
 
-/** `denied`: the relay did not introduce the two nodes, for example because the peer runs an earlier release. */
+/** `denied`: the relay did not introduce the two nodes. */
 export type PunchResult = "connected" | "failed" | "denied";
 
 export interface PunchingOptions {

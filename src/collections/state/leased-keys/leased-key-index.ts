@@ -84,7 +84,7 @@ export class LeasedKeyIndex {
     for (const { collection, kind, key, value, lease } of this.#lapsed.values()) {
       // The name may belong to a collection of another kind by now.
       if (lease.claim !== claim || (state.find(collection)?.kind ?? kind) !== kind) continue;
-      // Only version 2 has a record, so no older member gets code 34.
+      // Version 1 keeps no record, so it never gets code 34.
       const code = state.lapseOf(collection, key)?.lease.client === this.#client ? 34 : 33;
       yield { code, collection, kind, key, leaseMs: lease.leaseMs, value };
     }
