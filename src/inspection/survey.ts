@@ -20,8 +20,8 @@ import type { Remembered } from "./survey-memory.ts";
 const DIRECT_HEAD_START_MS = 500;
 /** The least time for a relayed query, which takes about twice as many round trips over two hops. */
 const RELAYED_GRACE_MS = 2_000;
-/** Versions 0.1 to 0.11 answer some requests wrongly or not at all. */
-const UNSUPPORTED_SOFTWARE = /^0\.(\d|1[01])\./;
+/** Versions 0.1 to 0.12, whose answers may lack what a command relies on. */
+const UNSUPPORTED_SOFTWARE = /^0\.(\d|1[0-2])\./;
 const LOOPBACK = /^(127\.|\[::1\])/;
 /** Clocks that differ by less are taken as equal, so that a time stays the same in each status. */
 const CLOCK_SLACK_MS = 2_000;

@@ -14,6 +14,15 @@ export interface Sample {
 /** Names, numbers and derived values on which both ends of a connection must agree. Later versions may add some. */
 export type Constants = Readonly<Record<string, Readonly<Record<string, string | number>>>>;
 
+/** Recorded constants that the previous release does not read, so today's code no longer has them. */
+const RETIRED: Readonly<Record<string, readonly string[]>> = {
+  "discovery features": ["leave", "dialBack", "admission"],
+  "group features": [
+    ...["sharedHeartbeats", "removal", "roles", "termBase", "stateSync"],
+    ...["spreading", "voteSwaps", "selfCommit", "pacing"],
+  ],
+};
+
 export function exact<const T>(value: T, write: (value: T) => Uint8Array, read: Sample["read"]): Sample {
   return { value, mayGrow: false, write: () => write(value), read };
 }
@@ -68,7 +77,11 @@ export function testMessages(version: string, samples: ReadonlyMap<string, Sampl
 
     for (const [name, values] of Object.entries(recorded.constants)) {
       it(`constants keep their values: ${name}`, () => {
-        deepEqual(Object.fromEntries(Object.keys(values).map((key) => [key, constants[name]?.[key]])), values);
+        const today = constants[name] ?? {};
+        for (const [key, value] of Object.entries(values)) {
+          if (RETIRED[name]?.includes(key)) ok(!Object.values(today).includes(value), `the bit of ${key} is reused`);
+          else equal(today[key], value, key);
+        }
       });
     }
   });

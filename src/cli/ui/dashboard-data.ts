@@ -19,6 +19,5 @@ export interface DiskMember {
   /** The group's id. */
   readonly group: string;
   readonly node: string;
-  /** Undefined for a node of 0.12.0. */
-  readonly dataDir: string | undefined;
+  readonly dataDir: string;
 }

@@ -21,11 +21,9 @@ export function commandPartsOf(
   const diskMembers = groups
     .filter(({ takesWrites }) => !takesWrites)
     .flatMap(({ id: group }): readonly DiskMember[] => {
-      const members = reports.flatMap(({ id, groups: views, dataDir, diskFreeBytes }) => {
+      const members = reports.flatMap(({ id, groups: views, dataDir }) => {
         const view = views.find((one) => one.id === group && one.state !== "closed");
-        // A node of 0.12.0 reports only the free space of its data directory.
-        if (view === undefined || view.isInMemory || view.isObserver || (dataDir ?? diskFreeBytes) === undefined)
-          return [];
+        if (view === undefined || view.isInMemory || view.isObserver || dataDir === undefined) return [];
         const node = nodes.find((one) => one.id === id)?.name ?? id;
         return [{ node, dataDir, votes: view.voterIds?.includes(id) === true, position: view.position ?? 0 }];
       });

@@ -134,8 +134,6 @@ afterQuestion("a session's renewal counts only if the voter knows that it was in
   await sleep(15);
   const question = questions.at(-1) as Uint8Array;
   replicas.write([], { call: 20 });
-  checks.onAnswer(Uint8Array.of(1, 20, 1, 1, 1));
-  deepEqual(confirmed, [], "a voter of 0.10.0 has ignored the session");
   checks.onAnswer(voter.answer(question) as Uint8Array);
   deepEqual(confirmed, [true]);
   replicas.timeMs += 2_000;

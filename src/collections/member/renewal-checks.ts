@@ -107,6 +107,7 @@ export class RenewalChecks {
     );
     const writer = new ByteWriter().varint(client).varint(call).varint(held.length);
     for (const { token, number } of held) writer.varint(token).varint(number);
+    // 0.13.0 ignores an answer that does not repeat the session.
     if (session !== undefined) writer.varint(session.client);
     return writer.finish();
   }
@@ -120,8 +121,6 @@ export class RenewalChecks {
     const held = new Set<string>();
     for (let left = reader.count(QUESTION_BYTES_MAX, 2); left > 0; left--)
       held.add(idOf({ token: reader.varint(), number: reader.varint() }));
-    // A voter of 0.10.0 can still connect. It ignores the session, and answers about this process's own locks.
-    if (renewal.session !== undefined && (reader.remaining === 0 || reader.varint() !== renewal.session.client)) return;
     renewal.onConfirmed((lease) => held.has(idOf(lease)));
   }
 

@@ -59,7 +59,7 @@ export interface PeerEntry {
   readonly consumers?: readonly ConsumerCount[];
   /** The services that the peer serves, sorted. Missing if there are none. */
   readonly services?: readonly UniqueId[];
-  /** Set if the peer accepts the links of its services on one multiplexed connection. */
+  /** Set if the peer accepts the links of its services on one multiplexed connection. 0.13.0 checks it. */
   readonly multiplexesServices?: boolean;
   /** Set if the peer relays connections for others. */
   readonly isRelay?: boolean;

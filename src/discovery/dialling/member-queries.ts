@@ -100,7 +100,7 @@ export class MemberQueries {
     const { group, request, target } = question;
     const neighbour = target.id && links.get(target.id);
     if (neighbour === undefined) return this.#dialOnce(question);
-    // Version 0.12.0 does not answer.
+    // Such a node is too old to answer. Waiting for it would wrongly report it as unreachable.
     if ((neighbour.link.features & FEATURE.members) === 0) return void this.#open.delete(request);
     links.news.flushTo(neighbour.id);
     if (neighbour.pending.size === 0)

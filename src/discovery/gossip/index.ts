@@ -21,7 +21,6 @@ export {
   encodeNews,
   encodeTickets,
   FEATURE,
-  FEATURES,
   FRAME,
   GOSSIP_FRAMES,
   type News,

@@ -58,7 +58,7 @@ export const GOSSIP_FRAMES = {
     /** The newest version that the sender knows. A receiver with a newer one ignores the hint. */
     version: field.record({ startMs: field.varint(), updateMs: field.varint() }),
   }),
-  /** Has no payload. See `FEATURE.leave`. */
+  /** Has no payload. The receiver closes the link once it has enough others. */
   leave: { kind: 20 },
   /** Asks a neighbour to dial these addresses of ours. It dials only those that our signed entry has. */
   dialBack: extensible(21, field.list(address, LIMITS.addressesMax)),
@@ -75,20 +75,8 @@ export const FRAME = kindsOf(GOSSIP_FRAMES);
 
 export type Suspicion = ValueOf<typeof GOSSIP_FRAMES.suspect.body>;
 
-/** Bits of the hello. 0.12.0 still checks each, so all must be set. */
-export const FEATURE = {
-  /** The peer knows `leave`: it closes the link once it has enough others. */
-  leave: 1,
-  /** The peer knows `dialBack`: it dials our addresses, and answers with the result. */
-  dialBack: 2,
-  /** The peer knows the close codes `notAdmitted` and `undecided`, and waits for an acceptor that checks it. */
-  admission: 4,
-  /** The peer answers `membersAsk`. Since 0.13.0. */
-  members: 8,
-} as const;
-
-/** The features of this version of mosaik. */
-export const FEATURES = FEATURE.leave | FEATURE.dialBack | FEATURE.admission | FEATURE.members;
+/** The bit of the hello that announces answers to `membersAsk`. */
+export const FEATURE = { members: 8 } as const;
 
 /**
  * A record of one peer as it is sent to others. `ageMs` is the time since the peer's last sign of life, or since its

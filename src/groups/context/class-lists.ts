@@ -3,8 +3,8 @@ import { isQueueName } from "../machine/emits-option.ts";
 
 /**
  * The rules for a group of classes, whose members may or may not list their `commands`. A member without a list counts
- * as having every command. A group that formed without lists agrees on no names at first, because a leader of 0.12.0
- * promotes no member that lacks an agreed one.
+ * as having every command. A group that formed without lists agrees on no names at first, so that the deploy which
+ * adds a list can be rolled back.
  */
 export class ClassLists {
   readonly #own: Support;
@@ -41,16 +41,6 @@ export class ClassLists {
     this.#listedSinceUs = lists.length === members.length ? (this.#listedSinceUs ?? this.#nowUs()) : undefined;
     if (this.#listedSinceUs === undefined) return false;
     return agreed === undefined || this.#nowUs() - this.#listedSinceUs >= delayMs * 1_000;
-  }
-
-  /**
-   * A second report, for a peer of 0.12.0 with `addedCommands`. It cannot read a list, and rejects each of those
-   * commands unless this member names it. As a leader, it also rejects any further command that this member names.
-   */
-  reportFor(peer: Support): Support | undefined {
-    if (peer.isListed === true || namesIn(peer).length === 0) return undefined;
-    const { commands, isListed: _, ...levels } = this.complete(this.#own, peer);
-    return { ...levels, commands: commands.filter((name) => isQueueName(name) || peer.commands.includes(name)) };
   }
 }
 

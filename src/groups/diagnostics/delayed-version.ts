@@ -3,12 +3,10 @@ import type { HealthOptions } from "./health.ts";
 
 /** Different programs are rarely deployed together, so a shorter delay is routine. */
 const OVERDUE_MS = 86_400_000;
-/** A voter that takes over to raise the version needs less than this. */
-const TAKEOVER_QUIET_MS = 5_000;
 
 /**
- * Reports that the group's version is too low for this member, or that observers have delayed a version switch for a
- * day. Only the leader reports the latter, but every member counts, because leaders change.
+ * Reports that observers have delayed a version switch for a day. Only the leader reports it, but every member counts,
+ * because leaders change.
  */
 export class DelayedVersion {
   readonly #options: HealthOptions;
@@ -22,17 +20,7 @@ export class DelayedVersion {
   }
 
   refresh(): void {
-    const { compatibility, problems, group, isObserver } = this.#options;
-    const reason = compatibility.whyOutdated;
-    if (reason === undefined) problems.end("version-delayed", "outdated");
-    else {
-      const text = `calls to group \`${group}\` wait on this node, because ${reason}`;
-      problems.begin("version-delayed", "outdated", text, { quietMs: TAKEOVER_QUIET_MS });
-    }
-    if (!isObserver) this.#checkObservers();
-  }
-
-  #checkObservers(): void {
+    if (this.#options.isObserver) return;
     const { env, compatibility, problems, member, group, versionOverdueMs = OVERDUE_MS } = this.#options;
     const nowMs = env.clock.monotonicUs() / 1_000;
     const { version, observers = [] } = compatibility.deployedVersion ?? {};

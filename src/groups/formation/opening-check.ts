@@ -2,7 +2,6 @@ import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import { GROUP_FEATURE } from "../peers/shared-heartbeat-links.ts";
 import type { RaftNode } from "../raft-node/raft-node.ts";
 import type { Silence } from "./inquiry.ts";
 import { type InquiryOptions, SilentMembers } from "./silent-members.ts";
@@ -69,10 +68,10 @@ export class OpeningCheck {
     this.#endHurry();
   }
 
-  /** The other initial voters answer by storing the genesis. Version 0.12.0 does not answer. */
+  /** The other initial voters answer by storing the genesis. */
   #needsAnswer(connection: MemberConnection): boolean {
-    const { member, status, link } = connection;
+    const { member, status } = connection;
     if (!status.canVote || this.#raftNode.voters.includes(member)) return false;
-    return (link.features & GROUP_FEATURE.statusAsk) !== 0 && this.#questions.get(connection) !== "answered";
+    return this.#questions.get(connection) !== "answered";
   }
 }

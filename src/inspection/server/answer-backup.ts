@@ -106,8 +106,7 @@ export class BackupSession {
       if (revision !== undefined) this.#fetched.add(joined.member);
       return { revision };
     }
-    // Without `hasRevision`, the CLI of 0.12.0 never asks for a revision.
-    if (step === "describe") return { ...backups.describe(joined), hasRevision: true, ...this.#describeNodeOnce() };
+    if (step === "describe") return { ...backups.describe(joined), ...this.#describeNodeOnce() };
     this.end();
     if (step === "start") {
       backups.checkClient(joined, knowsEmits);

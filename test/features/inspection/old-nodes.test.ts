@@ -32,10 +32,10 @@ async function startWith(nodes: Nodes, releases: Readonly<Record<string, string>
   await groups[0]?.execute({ set: ["a", 600_000] });
 }
 
-scenario("a node before 0.12.0 is in the status, and every other request names its release", async (nodes) => {
-  await startWith(nodes, { ada: "0.11.0" });
+scenario("a node before 0.13.0 is in the status, and every other request names its release", async (nodes) => {
+  await startWith(nodes, { ada: "0.12.0" });
   const { env, surveyor } = await connect(nodes, "10.9.9.9:1", {}, inspection);
-  deepEqual(inspection.clusterStatusOf(await surveyor.poll()).nodes[0]?.software, "0.11.0");
+  deepEqual(inspection.clusterStatusOf(await surveyor.poll()).nodes[0]?.software, "0.12.0");
   const [group, { signal }] = [idOfName(UniqueId.from("test"), "shop"), new AbortController()];
   const collections = new CollectionReader(env, surveyor, group, undefined);
   deepEqual(await collections.definitions("stock", signal), []);
@@ -46,14 +46,14 @@ scenario("a node before 0.12.0 is in the status, and every other request names i
   ])
     await rejects(request, {
       failure: "not-read",
-      message: /^ada runs mosaik 0\.11\.0, which is too old.*: upgrade it/,
+      message: /^ada runs mosaik 0\.12\.0, which is too old.*: upgrade it/,
     });
   await rejects(new RemoteRecovery(env, surveyor, group, undefined).choose(signal), /the group has a leader/);
 });
 
-for (const release of ["0.12.0", "0.100.0", "1.0.0-rc.1"]) {
+for (const release of ["0.13.0", "0.100.0", "1.0.0-rc.1"]) {
   scenario(`a request skips old members, and goes to one that runs ${release}`, async (nodes) => {
-    await startWith(nodes, { ada: "0.9.0", bob: "0.10.0", cyd: release });
+    await startWith(nodes, { ada: "0.9.0", bob: "0.12.0", cyd: release });
     deepEqual(await timerCommandOf(nodes)(), ["a"]);
   });
 }

@@ -83,7 +83,7 @@ interface RecoveryProps extends Pick<DashboardData, "networkOptions"> {
 
 function Recovery({ word, member, networkOptions }: RecoveryProps) {
   if (member === undefined) return <Command text={`mosaik recover ${word}${networkOptions}`} />;
-  const path = member.dataDir && shellWord(member.dataDir);
+  const path = shellWord(member.dataDir);
   return (
     <p>
       On the host of <b>{member.node}</b>, as the service's user{!path && ", with MOSAIK_DATA_DIR set"}:{" "}

@@ -207,15 +207,6 @@ const others: Scenarios = {
     await copies.at(-1)?.();
     equal((await jobs.get("a"))?.state, "waiting");
   },
-  async "the worker's `attempts` is a limit through a gateway that does not send `attemptsMax`"(setup) {
-    setup.proxy.rule = async (forward) => {
-      const reply = await forward();
-      return { ...reply, body: reply.body.replace(/,"attemptsMax":\d+/, "") };
-    };
-    await setup.jobs.add("tea", { id: "a", attempts: 2, backoffMs: 0 });
-    await setup.client.work({ attempts: 2 });
-    await refuseTwice(setup, setup.client);
-  },
   async "a worker stops if its token is wrong"({ connect }) {
     const client = connect({ token: "a-token-that-is-wrong" });
     await client.work({});
