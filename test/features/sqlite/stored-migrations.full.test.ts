@@ -1,5 +1,5 @@
 // A definition continues the migrations that a release has stored. It needs the git history.
-import { deepEqual, doesNotReject, equal } from "node:assert/strict";
+import { deepEqual } from "node:assert/strict";
 import { defineQueue, type Network } from "../../../src/index.ts";
 import {
   type Database,
@@ -11,7 +11,7 @@ import {
 import { type Build, CURRENT, openDatabase as openWith, releaseOf, releaseWith } from "../../compat/builds/builds.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { column, foreignCopyOf } from "./kit.ts";
-import { clusterOf, NAMES } from "./stored-kit.ts";
+import { clusterOf } from "./stored-kit.ts";
 
 const [withoutDefinitions, withoutUpkeep] = [await releaseOf("0.6.0"), await releaseOf("0.7.0")];
 /** The last release that opens a database by name. */
@@ -54,48 +54,15 @@ for (const hasOutbox of [true, false]) {
     }
   });
 
-  scenario(
-    `a definition replaces a name of 0.12.0 whose list ${list} OUTBOX_MIGRATION, and rolls back`,
-    async (nodes) => {
-      const { start } = clusterOf(nodes);
-      const dbs = new Map<string, Database>();
-      const openOld = async (name: string) =>
-        byName.openByName(await start(name, byName), "shop", { expect: 3, migrations });
-      const openNew = async (name: string) => openDatabase(await start(name), Shop, { expect: 3 });
-      for (const name of NAMES) dbs.set(name, await openOld(name));
-      let count = 0;
-      for (const open of [openOld, openNew, openOld, openNew]) {
-        for (const name of NAMES) {
-          await dbs.get(name)?.query("INSERT INTO orders (item) VALUES (?)", [++count]);
-          dbs.set(name, await open(name));
-          for (const db of dbs.values()) deepEqual(await column(db, "SELECT count(*) FROM orders"), [count]);
-        }
-      }
-      for (const db of dbs.values()) deepEqual(await column(db, NUMBERS), numbers);
-    },
-  );
+  scenario(`a definition replaces a name of 0.12.0 whose list ${list} OUTBOX_MIGRATION`, async (nodes) => {
+    const cluster = clusterOf(nodes);
+    const old = byName.openByName(await cluster.start("ada", byName), "shop", { expect: 1, migrations });
+    await old.query("INSERT INTO orders VALUES ('milk')");
+    const db = openDatabase(await cluster.start("ada"), Shop, { expect: 1 });
+    deepEqual((await db.query("SELECT * FROM orders")).rows, [{ item: "milk", note: null }]);
+    deepEqual(await column(db, NUMBERS), numbers);
+  });
 }
-
-scenario("a script takes the next number if `OUTBOX_MIGRATION` of 0.12.0 arrives just before it", async (nodes) => {
-  const { start } = clusterOf(nodes);
-  const [ada, bob] = [await start("ada", byName), await start("bob")];
-  const observer = { leadership: "observer" } as const;
-  byName.openByName(ada, "shop", { expect: 1, migrations: [FIRST] });
-  await openDatabase(bob, defineDatabase("shop", { migrations: [FIRST] }), observer).when.online();
-
-  // The observer counts the migrations before the other script is applied, and its own reaches the leader afterwards.
-  nodes.hopUs = 100_000;
-  const db = openDatabase(bob, Shop, observer);
-  await nodes.sleep(200);
-  await doesNotReject(
-    Promise.all([
-      byName.openByName(ada, "shop", { expect: 1, migrations: [FIRST, OUTBOX_MIGRATION] }).when.online(),
-      db.when.online(),
-    ]),
-  );
-  deepEqual(await column(db, NUMBERS), [1, 2, 3]);
-  equal((await column(db, "SELECT note FROM orders")).length, 0);
-});
 
 const WITH_UPKEEP = [FIRST, "VACUUM; INSERT INTO orders VALUES ('tea'); PRAGMA incremental_vacuum; ANALYZE"];
 

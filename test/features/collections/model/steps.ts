@@ -2,7 +2,7 @@
 import type * as collections from "../../../../src/collections/index.ts";
 import fc from "../../../support/property.ts";
 import { cell, once } from "./cell.ts";
-import { LEASED, LIFETIME, SHORT_MS, weighted } from "./inputs.ts";
+import { LEASED, SHORT_MS, weighted } from "./inputs.ts";
 import type { Choices, ChoicesFor, Kind, Method } from "./kind.ts";
 import { list } from "./list.ts";
 import { locks } from "./locks.ts";
@@ -53,34 +53,6 @@ export const methodOf = ({ kind, name }: Target): Method => Reflect.get(KINDS[ki
 export const isWrite = (target: Target): boolean => methodOf(target).type.endsWith("write");
 export const fitsTransaction = (target: Target): boolean => ["read", "write"].includes(methodOf(target).type);
 export const TRANSACTION: ChoicesFor<collections.CollectionGroup["transaction"]> = LEASED;
-
-/** Whether a release in the mixed tests lacks this method or option. */
-export function isUnreleased({ kind, name }: Target, options: readonly string[]): boolean {
-  const methods = ["scan", "deleteMany", "rankOf", ...(kind === "definePriorityQueue" ? ["increment"] : [])];
-  const newOptions = ["prefix", ...(["acquire", "run", "value"].includes(String(name)) ? ["timeoutMs"] : [])];
-  return methods.includes(String(name)) || newOptions.some((option) => options.includes(option));
-}
-
-/** Whether 0.12.0 ignores an option of this call, resolves it under a lost lease, or may store a forbidden sum. */
-function hasChanged({ name, options, definition }: Call): boolean {
-  if (options["lease"] === "released" || (name === "increment" && "schema" in definition)) return true;
-  return (name === "delete" || name === "clear") && Object.keys(options).some((option) => option in LIFETIME);
-}
-
-/** The same program without the steps that need a newer version. */
-export function releasedSteps(steps: readonly Step[]): Step[] {
-  const actionsOf = (step: Step): readonly Action[] =>
-    typeof step === "string" ? [] : "burst" in step ? step.burst : "retried" in step ? step.retried : step;
-  const callsOf = (step: Step) => actionsOf(step).flatMap((action) => ("calls" in action ? action.calls : [action]));
-  // An increment stays without its schema, so that the sweep still covers its options.
-  const withoutSchemas = (action: Action): Action =>
-    "calls" in action
-      ? { ...action, calls: action.calls.map(withoutSchemaForSum) as Call[] }
-      : withoutSchemaForSum(action);
-  return steps
-    .map((step) => (Array.isArray(step) ? step.map(withoutSchemas) : step))
-    .filter((step) => !callsOf(step).some((call) => hasChanged(call) || isUnreleased(call, Object.keys(call.options))));
-}
 
 /** Plain JavaScript can pass any write the options of its siblings. */
 const choicesOf = (target: Target): Choices =>

@@ -4,28 +4,16 @@ import fc from "../../../support/property.ts";
 import { SEEDS } from "../../../support/seeds.ts";
 import { weighted } from "./inputs.ts";
 import { type Cast, covered, labelOf, run } from "./run.ts";
-import {
-  bursts,
-  fitsTransaction,
-  isUnreleased,
-  methodOf,
-  program,
-  releasedSteps,
-  type Step,
-  sweep,
-  TARGETS,
-} from "./steps.ts";
+import { bursts, fitsTransaction, methodOf, program, type Step, sweep, TARGETS } from "./steps.ts";
 
 const seed = fc.noShrink(fc.nat());
 const hasCodec = weighted([3, [false]], [1, [true]]);
-const isMixed = ({ follower, leader }: Cast): boolean => follower !== leader;
-const stepsFor = (cast: Cast, steps: Step[]): Step[] => (isMixed(cast) ? releasedSteps(steps) : steps);
 
 /** @param scale - multiplies the number of random programs */
 export function testModel(title: string, loadCast: () => Promise<Cast>, scale: number): void {
   const check = async (steps: fc.Arbitrary<Step[]>, runs: number): Promise<void> => {
     const cast = await loadCast();
-    const property = fc.asyncProperty(steps, hasCodec, seed, (all, ...rest) => run(stepsFor(cast, all), ...rest, cast));
+    const property = fc.asyncProperty(steps, hasCodec, seed, (all, ...rest) => run(all, ...rest, cast));
     await fc.assert(property, { numRuns: runs * scale * SEEDS.length });
   };
 
@@ -35,11 +23,12 @@ export function testModel(title: string, loadCast: () => Promise<Cast>, scale: n
       const cast = await loadCast();
       // The sweep is too long to shrink or print. The error names the failing step and the state before it.
       for (const [steps, worldSeed] of fc.sample(fc.tuple(sweep(), seed), SEEDS.length))
-        await run(stepsFor(cast, steps), false, worldSeed, cast);
+        await run(steps, false, worldSeed, cast);
       const required = TARGETS.flatMap((target) =>
-        ["", ...Object.keys(methodOf(target).options)]
-          .filter((option) => !isMixed(cast) || !isUnreleased(target, [option]))
-          .flatMap((option) => [labelOf(target, false, option), labelOf(target, fitsTransaction(target), option)]),
+        ["", ...Object.keys(methodOf(target).options)].flatMap((option) => [
+          labelOf(target, false, option),
+          labelOf(target, fitsTransaction(target), option),
+        ]),
       );
       deepEqual(
         required.filter((label) => !covered.has(label)),

@@ -1,17 +1,18 @@
-// Deploys from 0.12.0 that add a class's list of commands, and the wall clock. They need the git history.
+// Deploys from the previous release that add a class's list of commands, and the wall clock. They need the git history.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type AnyMachine, type defineClassMachine, defineMachine, type Group } from "../../../../src/groups/index.ts";
 import { type Build, releaseWith } from "../../../compat/builds/builds.ts";
+import { latestVersion } from "../../../compat/builds/releases.ts";
 import { FileDisk } from "../../../sim/disks/file-disk.ts";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { JOIN, LEAVE, line, New, Old } from "./line-kit.ts";
 
 const released = await releaseWith<
   Build & { defineClassMachine: typeof defineClassMachine; defineMachine: typeof defineMachine }
->("0.12.0", 'export { defineClassMachine, defineMachine } from "./src/groups/index.ts";');
+>(latestVersion(), 'export { defineClassMachine, defineMachine } from "./src/groups/index.ts";');
 const NAMES = ["ada", "bob", "cyd"];
 
-/** Nodes that run 0.12.0 whenever they get the state machine `before`. `eve` is an observer. */
+/** Nodes that run the previous release whenever they get the state machine `before`. `eve` is an observer. */
 function serviceOf<M extends AnyMachine>(nodes: Nodes, before: M, tuning = {}) {
   const [disks, groups] = [new Map<string, FileDisk>(), new Map<string, Group<M>>()];
   const deploy = async (machine: M, names: readonly string[]): Promise<void> => {
@@ -37,29 +38,23 @@ function serviceOf<M extends AnyMachine>(nodes: Nodes, before: M, tuning = {}) {
   return { deploy, everywhere, groups };
 }
 
-for (const [title, options, isUsed] of [
-  ["no `addedCommands`", {}, true],
-  ["`addedCommands` that it has used", { addedCommands: ["leave"] }, true],
-  ["`addedCommands` that it has not used", { addedCommands: ["leave"] }, false],
-] as const) {
-  scenario(`a class with ${title} gets its list, and is rolled back, without a failed call`, async (nodes) => {
-    const before = line(true, options, released.defineClassMachine);
-    const { deploy, everywhere, groups } = serviceOf(nodes, before);
-    await deploy(before, [...NAMES, "eve"]);
-    if (isUsed) await groups.get("ada")?.executeMany([JOIN, LEAVE]);
-    let length = 0;
-    for (const machine of [New, before]) {
-      for (const name of NAMES) {
-        await deploy(machine, [name]);
-        await everywhere(async (group) => {
-          deepEqual((await group.executeMany([JOIN, JOIN, LEAVE])).result.at(-1), ++length);
-        });
-      }
+scenario("a class gets its list, and is rolled back, without a failed call", async (nodes) => {
+  const before = line(true, {}, released.defineClassMachine);
+  const { deploy, everywhere, groups } = serviceOf(nodes, before);
+  await deploy(before, [...NAMES, "eve"]);
+  await groups.get("ada")?.executeMany([JOIN, LEAVE]);
+  let length = 0;
+  for (const machine of [New, before]) {
+    for (const name of NAMES) {
+      await deploy(machine, [name]);
+      await everywhere(async (group) => {
+        deepEqual((await group.executeMany([JOIN, JOIN, LEAVE])).result.at(-1), ++length);
+      });
     }
-  });
-}
+  }
+});
 
-scenario("no member of 0.12.0 halts once the group agrees on names", async (nodes) => {
+scenario("no member without a list halts once the group agrees on names", async (nodes) => {
   const before = line(true, {}, released.defineClassMachine);
   const { deploy, groups } = serviceOf(nodes, before, { versionDelayMs: 20_000 });
   await deploy(before, [...NAMES, "eve"]);
@@ -89,14 +84,15 @@ scenario("a deploy that directly follows the one with the list cannot lose its n
   equal((await groups.get("cyd")?.execute(LEAVE))?.result, -1);
 });
 
-scenario("both releases give each command the same time, while an upgrade ends the pausing clock", async (nodes) => {
-  const stamps = (define: typeof defineMachine) =>
+scenario("both releases give each command the same time, while a deploy ends the pausing clock", async (nodes) => {
+  const stamps = (define: typeof defineMachine, clock: "pausing" | "wall") =>
     define("stamps", {
+      clock,
       state: () => ({ times: [] as number[] }),
       commands: { stamp: ({ times }) => times[times.push(Date.now()) - 1] as number },
       queries: { times: ({ times }) => [...times] },
     });
-  const [before, after] = [stamps(released.defineMachine), stamps(defineMachine)];
+  const [before, after] = [stamps(released.defineMachine, "pausing"), stamps(defineMachine, "wall")];
   const { deploy, everywhere, groups } = serviceOf(nodes, before);
   await deploy(before, NAMES);
   for (const name of NAMES) nodes.world.node(name).jumpWallClock(3_600_000);

@@ -125,7 +125,7 @@ export class Members {
     const { maxBytes } = this.#plan;
     // The first handle decides the member's machine, which enforces `maxBytes` when it loads a snapshot.
     const machine = () =>
-      this.#buildOf(node).collectionsMachine(
+      this.#buildOf(node).state.collectionsMachine(
         undefined,
         maxBytes === undefined ? undefined : { peer: node.peerId, bytesMax: maxBytes },
       );
@@ -319,7 +319,7 @@ export class Members {
 }
 
 /** All that a member holds, as a text that is equal for equal states. */
-function textOf({ captureState }: Build, state: CollectionsState): string {
-  const parts = [...captureState(state)].map((part) => Buffer.from(part).toString("latin1"));
+function textOf(build: Build, state: CollectionsState): string {
+  const parts = [...build.state.captureState(state)].map((part) => Buffer.from(part).toString("latin1"));
   return `${state.bytes} bytes of memory, ${JSON.stringify(parts)}`;
 }

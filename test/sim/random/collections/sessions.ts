@@ -1,8 +1,8 @@
-import { internalsOf } from "../../../../src/collections/index.ts";
-import { KIND, type Operation, putKey, touchKey } from "../../../../src/collections/state/index.ts";
+import { KIND, type Operation } from "../../../../src/collections/state/index.ts";
+import { assert } from "../../../../src/env/index.ts";
 import type { ReplicatedMap, Written } from "../../../../src/index.ts";
 import { DRIFT_PPM_MAX } from "../../../../src/sim/time-invariants.ts";
-import { defineMap } from "../../../compat/builds/builds.ts";
+import { codeOf, defineMap } from "../../../compat/builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type CallResult, type Client, type Home, isAlive, type Usage } from "./client.ts";
 
@@ -97,22 +97,14 @@ export class SessionUsage implements Usage {
     const key = `${client.unique()}`;
     const ttlMs = client.random.pick(TTL_MS);
     this.#keys.set(client, key);
-    await this.#live(
-      client,
-      key,
-      ttlMs,
-      (options) =>
-        send(client.home, putKey(KIND.map, Sessions.name, key, ENCODED_ZERO, { ttlMs }), options) ??
-        mapOf(client.home).set(key, 0, { ...options, ttlMs }),
-    );
+    const put = codeOf(client.home.group).state.putKey(KIND.map, Sessions.name, key, ENCODED_ZERO, { ttlMs });
+    await this.#live(client, key, ttlMs, (options) => send(client.home, put, options));
   }
 
   async #touch(client: Client, key: string): Promise<void> {
     const ttlMs = client.random.pick(TTL_MS);
-    const touched = await this.#live(client, key, ttlMs, (options) => {
-      const touch = touchKey(KIND.map, Sessions.name, key, { ttlMs });
-      return send(client.home, touch, options) ?? mapOf(client.home).touch(key, { ...options, ttlMs });
-    });
+    const touch = codeOf(client.home.group).state.touchKey(KIND.map, Sessions.name, key, { ttlMs });
+    const touched = await this.#live(client, key, ttlMs, (options) => send(client.home, touch, options));
     if (touched.type === "ok" && !touched.value.result) this.#forget(client, key);
   }
 
@@ -164,9 +156,11 @@ export class SessionUsage implements Usage {
   }
 }
 
-/** Writes a lifetime on the group's clock. Undefined for a member of 0.12.0, whose `ttlMs` is one. */
-function send({ group }: Home, operation: Operation, options: { readonly timeoutMs: number }): Written | undefined {
-  return internalsOf(group)?.access.write(() => ({ operations: [operation], resultOf: Boolean }), options);
+/** Writes a lifetime on the group's clock, which no public method does. */
+function send({ group }: Home, operation: Operation, options: { readonly timeoutMs: number }): Written {
+  const internals = codeOf(group).collections.internalsOf(group);
+  assert(internals !== undefined, "the handle must have internals");
+  return internals.access.write(() => ({ operations: [operation], resultOf: Boolean }), options);
 }
 
 function mapOf({ group }: Home): ReplicatedMap<string, number> {

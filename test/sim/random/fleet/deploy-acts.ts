@@ -1,6 +1,5 @@
 // Acts of the StatefulSet's controller and its autoscaler.
 import { RunViolation } from "../../invariants/index.ts";
-import type { Image } from "./images.ts";
 import { EXPECT } from "./plan.ts";
 import { groupOf, type Pod, PROBED } from "./pods.ts";
 import { FIRST, range, type Stage, shuffled } from "./stage.ts";
@@ -17,12 +16,9 @@ export async function addGroup(stage: Stage): Promise<void> {
   await pods.untilReady("a scale-up");
   const name = `orders-${pods.groupNames.length}`;
   pods.groupNames.push(name);
-  const images: Image[] = [];
   for (const ordinal of range(0, size).toReversed()) {
     await pods.stop(ordinal);
-    images.push(pods.images.draw());
-    await pods.start([ordinal], images.at(-1));
-    if (images.length === EXPECT) pods.images.onFormed(images);
+    await pods.start([ordinal]);
     await pods.untilReady(`web-${ordinal} joined ${name}`, [PROBED]);
     await simulation.sleep(random.pick([0, 0, 3_000]));
   }

@@ -18,7 +18,7 @@ export function releasedImage(): Promise<Image> {
 
 /** Picks the image of each process, so that pods are upgraded and rolled back whenever they restart. */
 export class Images {
-  #release: Image | undefined;
+  readonly #release: Image | undefined;
   readonly #random: SeededRandom;
 
   constructor(random: SeededRandom, release: Image | undefined) {
@@ -29,11 +29,6 @@ export class Images {
   draw(): Image {
     if (this.#release === undefined) return CURRENT_IMAGE;
     return this.#random.pick([this.#release, CURRENT_IMAGE]);
-  }
-
-  /** A group that forms without the release starts at the newest version, so no pod can be rolled back afterwards. */
-  onFormed(founders: readonly Image[]): void {
-    if (founders.every((image) => image === CURRENT_IMAGE)) this.#release = undefined;
   }
 
   /** At least one of the pods that form the first group runs the release. */

@@ -45,11 +45,7 @@ export class Ledger {
   readonly #answers = new Map<string, string>();
   readonly #finished = new Set<string>();
 
-  /** @param isMixed - some members run the previous release, whose workers run a job after a failed one */
-  constructor(
-    plan: JobsPlan,
-    readonly isMixed: boolean,
-  ) {
+  constructor(plan: JobsPlan) {
     this.#plan = plan;
   }
 
@@ -72,7 +68,7 @@ export class Ledger {
       );
     for (const parent of job.after) {
       const found = queueOf(home, this.#plan, parent.queue as QueueName).get(parent.id);
-      const isNeeded = !this.isMixed && this.sent.get(name)?.needs.includes(`${parent.queue} ${parent.id}`) === true;
+      const isNeeded = this.sent.get(name)?.needs.includes(`${parent.queue} ${parent.id}`) === true;
       if (isNeeded ? found?.state !== "done" : endingOf(found) === undefined)
         throw new RunViolation(
           "job-after",

@@ -95,7 +95,7 @@ export class Producers implements Activity {
     const { random } = client;
     const sent = this.#stage.ledger.send(random.pick(["tasks", "orders"] as const), client.unique());
     const parents = random.chance(1, 5) ? this.#acknowledged.slice(-RECENT).filter(() => random.chance(1, 2)) : [];
-    const runAfterFailure = parents.length > 0 && sent.value % 3 === 0 && !this.#stage.ledger.isMixed;
+    const runAfterFailure = parents.length > 0 && sent.value % 3 === 0;
     if (!runAfterFailure) sent.needs = parents.map(({ queue, value }) => `${queue} ${value}`);
     const options = {
       ...(runAfterFailure && { runAfterFailure }),

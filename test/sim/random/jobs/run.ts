@@ -50,7 +50,7 @@ class JobsRun {
     const context = newContext(simulation, plan);
     const handlers = new Handlers(plan, (token) => this.#timeOf(token));
     const floodsLeft = simulation.random.fork("floods").chance(1, 4) ? 1 : 0;
-    this.stage = { context, plan, handlers, ledger: new Ledger(plan, release !== undefined), floodsLeft };
+    this.stage = { context, plan, handlers, ledger: new Ledger(plan), floodsLeft };
     this.#members = new Members(
       context,
       plan,

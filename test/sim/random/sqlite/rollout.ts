@@ -24,10 +24,6 @@ export class Rollout {
     };
   }
 
-  buildOf(node: SimulatedNode): Build | undefined {
-    return this.#builds.get(node);
-  }
-
   /** The nodes that run other code than `target`. */
   get pending(): readonly SimulatedNode[] {
     return [...this.#builds].filter(([, build]) => build !== this.target).map(([node]) => node);

@@ -1,6 +1,6 @@
 import * as kysely from "kysely";
 import { MosaikError, type SeededRandom } from "../../../../src/env/index.ts";
-import { kyselyOf, type Queryable } from "../../../../src/sqlite/index.ts";
+import type { Queryable } from "../../../../src/sqlite/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { comes } from "../nodes/operators.ts";
 import { shuffled } from "../scaling/fleet.ts";
@@ -147,8 +147,9 @@ export class Shop {
       request.returnedAtPosition = db.group.position;
       return steps;
     };
-    if (home.isCurrent && this.#random.chance(1, 3))
-      return kyselyOf<kysely.Kysely<object>>(kysely, db)
+    if (this.#random.chance(1, 3))
+      return home
+        .kyselyOf<kysely.Kysely<object>>(kysely, db)
         .transaction()
         .execute((tx) => callback(tx, (sql, params) => tx.executeQuery(kysely.CompiledQuery.raw(sql, params))));
     return db.transaction((tx) => callback(tx, senderOf(tx)), { signal });

@@ -1,4 +1,4 @@
-// The upgrade steps that move a group from `defineStateMachine` of 0.12.0 to `defineClassMachine`. It needs the git history.
+// `defineClassMachine` opens the groups that 0.12.0 has stored with options that are gone. It needs the git history.
 import { deepEqual, equal } from "node:assert/strict";
 import { THIS_CODE } from "../../../../src/groups/index.ts";
 import { type AnyMachine, defineClassMachine } from "../../../../src/index.ts";
@@ -6,10 +6,16 @@ import { type Build, releaseWith } from "../../../compat/builds/builds.ts";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { deployer, nodesThatLogged } from "../../../support/groups/redeploy.ts";
 import { provider, session, Table } from "../state-sync-kit.ts";
+import { JOIN, LEAVE, line, New } from "./line-kit.ts";
 
-const { defineStateMachine, createNode } = await releaseWith<
-  Build & { defineStateMachine(name: string, options: object): AnyMachine }
->("0.12.0", 'export { defineStateMachine } from "./src/index.ts";');
+type Old = Build & {
+  defineStateMachine(name: string, options: object): AnyMachine;
+  defineOldClass: typeof defineClassMachine;
+};
+const { defineStateMachine, defineOldClass, createNode } = await releaseWith<Old>(
+  "0.12.0",
+  'export { defineClassMachine as defineOldClass, defineStateMachine } from "./src/index.ts";',
+);
 const NAMES = ["ada", "bob", "cyd"];
 const [SIGNATURE, SYNC] = [{ rowsMax: 100 }, { provider, session }];
 
@@ -23,7 +29,7 @@ class SignedTable extends Table {
 }
 const Moved = defineClassMachine("table", () => new SignedTable());
 
-/** Writes before the deploy and after each of its steps, and then restarts a member and reads everything. */
+/** Writes before and after the upgrade, and then restarts a member and reads everything. */
 async function expectMove(nodes: Nodes, before: AnyMachine, after: AnyMachine): Promise<void> {
   const deployTo = deployer(nodes, 3);
   const code = { ...THIS_CODE, compareEveryMs: 2_000, settleMs: 2_000 };
@@ -37,6 +43,8 @@ async function expectMove(nodes: Nodes, before: AnyMachine, after: AnyMachine): 
   }
   for (const name of ["bob", "cyd"]) await deploy(name, before);
   await write("ada", before);
+  await Promise.all(NAMES.map((name) => nodes.network(name).close()));
+  for (const name of ["bob", "cyd"]) await deploy(name, after);
   for (const name of NAMES) await write(name, after);
   const restarted = await deploy("ada", after);
   deepEqual((await restarted.query("all")).result, rows);
@@ -44,12 +52,12 @@ async function expectMove(nodes: Nodes, before: AnyMachine, after: AnyMachine): 
   deepEqual(nodesThatLogged(nodes, /replicas differ|different state|signature is/), []);
 }
 
-scenario("a group moves in a rolling deploy once its options `signature` and `sync` are methods", (nodes) => {
+scenario("a group of `defineStateMachine` opens once its options `signature` and `sync` are methods", (nodes) => {
   const before = defineStateMachine("table", { create: () => new Table(), signature: SIGNATURE, sync: SYNC });
   return expectMove(nodes, before, Moved);
 });
 
-scenario("a group whose `signature()` was ignored moves with a higher `version`", (nodes) => {
+scenario("a group whose `signature()` was ignored opens with a higher `version`", (nodes) => {
   const create = (): SignedTable => new SignedTable();
   return expectMove(
     nodes,
@@ -57,3 +65,16 @@ scenario("a group whose `signature()` was ignored moves with a higher `version`"
     defineClassMachine("table", create, { version: 2 }),
   );
 });
+
+for (const [title, options, commands] of [
+  ["no `addedCommands`", {}, [JOIN, JOIN, LEAVE]],
+  ["`addedCommands` that it has used", { addedCommands: ["leave"] }, [JOIN, JOIN, LEAVE]],
+  ["`addedCommands` that it has not used", { addedCommands: ["leave"] }, [JOIN]],
+] as const) {
+  scenario(`a class with ${title} opens with a list`, async (nodes) => {
+    const deploy = deployer(nodes, 1);
+    await (await deploy("ada", line(true, options, defineOldClass), { create: createNode })).executeMany([...commands]);
+    const group = await deploy("ada", New);
+    deepEqual((await group.executeMany([JOIN, LEAVE])).result, [2, 1]);
+  });
+}

@@ -1,4 +1,4 @@
-// The replay check and the trial runs next to the real 0.12.0. It needs the git history.
+// The replay check and the trial runs on logs of 0.12.0, whose digests are not binding. It needs the git history.
 import { deepEqual, doesNotReject, equal, match, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { type AnyMachine, defineMachine, deliverJobs, Rejection } from "../../../../src/index.ts";
@@ -22,7 +22,10 @@ type Release = "old" | "new";
 function serviceOf(nodes: Nodes, names: readonly string[]) {
   const disks = new Map(names.map((name) => [name, new FileDisk(nodes.world.random.fork(name))]));
   const groups = new Map<string, Bookings>();
+  let running: Release | undefined;
   const start = async (name: string, release: Release, machineOf: (define: Define) => AnyMachine) => {
+    if (release !== running) await Promise.all([...groups.keys()].map((one) => nodes.network(one).close()));
+    running = release;
     if (nodes.has(name)) await nodes.network(name).close();
     const network = await nodes.start(name, {
       disk: disks.get(name),
@@ -33,14 +36,15 @@ function serviceOf(nodes: Nodes, names: readonly string[]) {
     groups.set(name, group);
     return group;
   };
-  /** Restarts one member after the other. @returns the last */
+  /** Restarts one member after the other, but an upgrade stops all of them first. @returns the last */
   const roll = async (release: Release, machineOf: (define: Define) => AnyMachine, some = names) => {
-    const isFirst = groups.size === 0;
+    const isFirst = release !== running;
     for (const name of some) {
       const group = await start(name, release, machineOf);
       if (!isFirst) await group.when.online();
       await nodes.sleep(5_000);
     }
+    for (const group of groups.values()) await group.when.online();
     return groups.get(some.at(-1) as string) as Bookings;
   };
   /** In a rolling deploy, each member would copy the state of the other two. */
@@ -61,13 +65,13 @@ function allowDifferences(nodes: Nodes): void {
 
 for (const names of [["ada"], NAMES]) {
   scenario(
-    `after an upgrade of ${names.length}, a new rule halts a member, and 0.12.0 still reads the log`,
+    `after an upgrade of ${names.length}, a new rule halts a member, and the previous rule still reads the log`,
     async (nodes) => {
       const { start, roll } = serviceOf(nodes, names);
       await (await roll("old", limit(100))).execute(CHOIR);
       await roll("new", limit(100));
       await halted(nodes, await start("ada", "new", limit(4)));
-      equal(await choirOn(await roll("old", limit(100))), 9);
+      equal(await choirOn(await roll("new", limit(100))), 9);
     },
   );
 
@@ -130,7 +134,8 @@ scenario("members that only report a changed history do not overwrite the correc
     });
   const { start, roll, groups } = serviceOf(nodes, NAMES);
   await book(await roll("old", sales(10)), 20);
-  const leader = await roll("old", sales(10), ["cyd"]);
+  await roll("old", sales(10), ["cyd"]);
+  const leader = await start("cyd", "new", sales(10));
   for (const name of ["ada", "bob"]) await start(name, "new", sales(12));
   for (const group of groups.values()) await group.when.online();
   if (!leader.isLeader) await leader.transferLeadership(nodes.network("cyd").peerId);
@@ -174,21 +179,11 @@ const logins = (define: Define) =>
     queries: { all: ({ failures }) => failures },
   });
 
-scenario("a change before a `Rejection` has the same effect on all members, whichever release leads", async (nodes) => {
+scenario("a stored change before a `Rejection` keeps its effect", async (nodes) => {
   const { roll, groups } = serviceOf(nodes, NAMES);
   await rejects((await roll("old", logins)).execute(CHOIR), { code: "command-rejected" });
-  await roll("new", logins, ["ada"]);
-  for (const [name, code] of Object.entries({ ada: "command-failed", bob: "command-rejected" })) {
-    const leader = groups.get(name) as Bookings;
-    if (!leader.isLeader) await leader.transferLeadership(nodes.network(name).peerId);
-    for (const group of groups.values()) await rejects(group.execute(CHOIR), { code });
-  }
-  for (const release of ["new", "old"] as const) {
-    for (const group of groups.values()) equal((await group.query("all")).result, 1 + NAMES.length);
-    await roll(release, logins);
-  }
-  const errors = nodes.log.filter(({ level, fields }) => level === "error" && fields["command"] === "book");
-  expectErrors(nodes, ...errors.map(({ message }) => message));
+  await roll("new", logins);
+  for (const group of groups.values()) equal((await group.query("all")).result, 1);
 });
 
 test("`checkHistory` replays a recording that has a change before a `Rejection`", () => {

@@ -1,38 +1,34 @@
-// An ORM's transactions before a database has switched to version 4, next to members of 0.12.0. It needs the git history.
+// An ORM's transactions in a database that 0.12.0 has stored, before and after it switches to version 4. It needs the git history.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import type { Database } from "../../../src/sqlite/index.ts";
-import { openDatabase, releaseOf } from "../../compat/builds/builds.ts";
+import { CURRENT, releaseOf } from "../../compat/builds/builds.ts";
 import { Nodes } from "../../support/groups/nodes.ts";
 import { SEEDS } from "../../support/seeds.ts";
 import { concurrently, migrations } from "./group-commit-kit.ts";
 import { AUDIT, incrementAll, totalsOf } from "./single-run-kit.ts";
 import { clusterOf } from "./stored-kit.ts";
 
-const PREVIOUS = await releaseOf("0.12.0");
+const atVersion3 = await releaseOf("0.12.0");
 
-async function upgradeUnderLoad(nodes: Nodes): Promise<void> {
+async function switchUnderLoad(nodes: Nodes): Promise<void> {
   const cluster = clusterOf(nodes);
-  const [, , old] = await cluster.open(PREVIOUS, { migrations });
-  const upgrade = async (name: string): Promise<Database> => {
-    const db = openDatabase(await cluster.start(name), "shop", { expect: 3, migrations });
-    await db.when.online();
-    return db;
-  };
+  await cluster.open(atVersion3, { migrations });
+  const [cyd, ...others] = await cluster.open(CURRENT, { migrations }, ["cyd", "ada", "bob"]);
+  const dbs: Database[] = others;
   const versionOf = () => nodes.network("ada").status().groups[0]?.version;
   const auditAll = (dbs: Database[], audits: number) =>
     incrementAll(dbs, 9, ({ root }) => concurrently(audits, () => root(AUDIT)));
 
-  const dbs = [await upgrade("ada"), await upgrade("bob")];
-  const meddling = concurrently(9, () => old.query("UPDATE counter SET n = n + 100"));
+  const meddling = concurrently(9, () => cyd.query("UPDATE counter SET n = n + 100"));
   deepEqual([await auditAll(dbs, 3), versionOf()], [9, 3]);
   await meddling;
-  for (const db of [old, ...dbs]) deepEqual(await totalsOf(db), { counter: 909, audits: 27 });
+  for (const db of [cyd, ...dbs]) deepEqual(await totalsOf(db), { counter: 909, audits: 27 });
 
   // Without a spare slot, the write still passes, but the transaction loses the lock.
   equal(await incrementAll(dbs, 1, ({ root }) => concurrently(6, () => root(AUDIT))), 1);
 
-  dbs.push(await upgrade("cyd"));
+  dbs.push(cyd);
   const startMs = nodes.nowMs();
   deepEqual([await incrementAll(dbs, 100, ({ root }) => root(AUDIT)), versionOf()], [100, 3]);
   ok(nodes.nowMs() - startMs < 2_000);
@@ -44,7 +40,7 @@ async function upgradeUnderLoad(nodes: Nodes): Promise<void> {
 }
 
 for (const seed of SEEDS)
-  test(`callbacks that write on the root run once during an upgrade from 0.12.0, and after it (seed ${seed})`, () => {
+  test(`callbacks that write on the root run once at version 3, and at version 4 (seed ${seed})`, () => {
     const nodes = new Nodes(seed, { eventsMax: 3_000_000, virtualMsMax: 3_600_000 });
-    return nodes.world.run(() => upgradeUnderLoad(nodes));
+    return nodes.world.run(() => switchUnderLoad(nodes));
   });
