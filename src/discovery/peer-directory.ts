@@ -136,6 +136,8 @@ export interface PeerDirectory {
   readonly bootstrapPeers: readonly PeerId[];
   /** The number of nodes that `bootstrap` lists or resolves to, without those that mDNS or the DHT has found. */
   readonly bootstrapNodeCount: number;
+  /** Whether this node rejects the entry of the node at a bootstrap address, because that node's clock is ahead. */
+  isClockAheadAt(address: string): boolean;
   /** Finds out which bootstrap addresses do not answer about a group. See `BootstrapAddresses.ask`. */
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry;
   /** Exchanges the entries of a group's members with the nodes at the bootstrap addresses. See `MemberQueries`. */
@@ -210,6 +212,10 @@ export class Directory implements PeerDirectory {
 
   get bootstrapPeers(): readonly PeerId[] {
     return this.#driver().bootstrap.peers;
+  }
+
+  isClockAheadAt(address: string): boolean {
+    return this.#driver().isClockAheadAt(address);
   }
 
   askBootstrap(group: UniqueId, onChange: () => void): BootstrapInquiry {

@@ -136,6 +136,11 @@ export class BootstrapAddresses {
     return [...new Set(this.#sources().flatMap(({ peer }) => (peer === undefined ? [] : [peer])))];
   }
 
+  /** The peer that answered last at this address. */
+  peerAt(address: Address): PeerId | undefined {
+    return this.#sources().find((source) => source.address === address)?.peer;
+  }
+
   /** See `PeerDirectory.bootstrapNodeCount`. */
   get nodeCount(): number {
     const listed = this.#all.filter(({ item }) => !isRendezvous(item) && !areSiblings(item));

@@ -74,6 +74,11 @@ export class ClockDrift {
     return this.offsetMs > AGE_MS_MAX || Math.abs(this.#init.wallMs() - this.#lastRefusedMs) < REFUSAL_COUNTS_MS;
   }
 
+  /** True if the peer is a neighbour whose clock is so far ahead that this node rejects its entries. */
+  isAhead(id: PeerId): boolean {
+    return (this.#neighbours.get(id)?.aheadMs ?? 0) > LIMITS.clockDriftMsMax;
+  }
+
   /**
    * Compares the clocks when a link is up.
    *

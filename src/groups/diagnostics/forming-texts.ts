@@ -1,4 +1,5 @@
 // What a member with a free store reports while it may not form its group.
+import type { PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 
 const NAMED_MAX = 8;
@@ -17,11 +18,16 @@ export function awaitsAnswersText(
   group: string,
   { silent, isEndless }: { readonly silent: readonly string[]; readonly isEndless: boolean },
   asking: readonly string[],
+  directory: Pick<PeerDirectory, "hasRelays" | "isClockAheadAt">,
 ): string {
   const start = `group \`${group}\` may already exist on another node, so`;
   if (silent.length === 0)
     return `${start} ${listOf(asking)} must first get answers, or has lost its store: see that node's problems`;
-  const fix = "if nothing runs there, remove it from `bootstrap` (MOSAIK_BOOTSTRAP) and restart this node";
+  const ahead = silent.filter((address) => directory.isClockAheadAt(address));
+  if (ahead.length > 0)
+    return `${start} this node waits for an answer from ${listOf(ahead)}, but rejects it because the clock there is ahead of ours: synchronize both clocks with NTP`;
+  const when = directory.hasRelays ? "it is behind NAT or nothing runs there" : "nothing runs there";
+  const fix = `if ${when}, remove it from \`bootstrap\` (MOSAIK_BOOTSTRAP) and restart this node`;
   if (isEndless)
     return `${start} this node does not form it without an answer from ${listOf(silent)}; make that reachable, or ${fix}`;
   const wait = `this node waits up to ${LIMITS.formingSilenceMs / 1_000} s for an answer from ${listOf(silent)}`;

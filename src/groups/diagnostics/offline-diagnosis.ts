@@ -161,14 +161,14 @@ export class OfflineDiagnosis {
       .map(({ peer }) => this.#options.describe(peer));
     const hasEnough = silent.length === 0 && others.length + 1 - asking.length >= expect;
     if (others.length + 1 < expect || hasEnough) return undefined;
-    return { code: "waiting", text: awaitsAnswersText(group, formation.wait, asking) };
+    return { code: "waiting", text: awaitsAnswersText(group, formation.wait, asking, this.#options.directory) };
   }
 
   /** Set while an initial voter lacks the answers that it needs to open the group. */
   get #openingWaitReason(): OfflineReason | undefined {
     const { wait } = this.#options.member.formation;
     if (wait.silent.length === 0) return undefined;
-    return { code: "waiting", text: awaitsAnswersText(this.#options.group, wait, []) };
+    return { code: "waiting", text: awaitsAnswersText(this.#options.group, wait, [], this.#options.directory) };
   }
 
   /** Undefined while the group is being restored, or if this member is about to join it. */

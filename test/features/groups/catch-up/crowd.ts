@@ -199,6 +199,7 @@ export class Crowd {
       bootstrapPeers: [],
       bootstrapNodeCount: 0,
       isStandalone: false,
+      isClockAheadAt: () => false,
       askBootstrap: () => ({ unanswered: () => [], silent: () => [], hosts: () => [], end: () => {} }),
       askForMembers: () => ({ unanswered: () => [], end: () => {} }),
       hasDeparted: () => false,

@@ -1,5 +1,5 @@
 // Silence lets no group form on disk, except in a running cluster that lacks only a few hosts.
-import { equal, match, ok, rejects } from "node:assert/strict";
+import { doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import type { Network } from "../../../../src/index.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
@@ -49,6 +49,44 @@ scenario("a first start waits for one dead address, until it leaves `bootstrap`"
   for (const name of OLD) await nodes.network(name).update({ bootstrap: [2, 3, 4].map(addressOf) });
   await nodes.within(3_000, online(groups));
 });
+
+test("a first start names the bootstrap addresses behind NAT, and continues without them", async () => {
+  const simulation = new Simulation({ seed: FIRST_SEED });
+  let bootstrap = [1, 2, 3].map(addressOf);
+  simulation.optionsAtStart = () => ({ bootstrap });
+  await simulation.world.run(async () => {
+    await simulation.addNode("relay", { relay: true });
+    for (const name of ["b", "c"])
+      await simulation.addNode(name, {}, { nat: name, privateAddress: "192.168.1.2:7000" });
+    const groups = simulation.nodes.map(({ network }) => join(network));
+    await simulation.sleep(100_000);
+    ok(areJoining(groups));
+    for (const { network } of simulation.nodes)
+      match(problemsOf(network), /answer from 10.0.0.[23]:7000[^"]*if it is behind NAT[^"]*remove it from `bootstrap`/);
+    bootstrap = [addressOf(1)];
+    for (const node of simulation.nodes) await node.restart();
+    await Promise.all(simulation.nodes.map(({ network }) => join(network).when.online({ timeoutMs: 15_000 })));
+  });
+});
+
+for (const offsetMs of [90_000, -90_000]) {
+  test(`a first start names a clock that is off by ${offsetMs} ms, and continues once it is set`, async () => {
+    const simulation = new Simulation({ seed: FIRST_SEED });
+    simulation.optionsAtStart = () => ({ bootstrap: [1, 2, 3].map(addressOf) });
+    await simulation.world.run(async () => {
+      simulation.world.node("a").jumpWallClock(offsetMs);
+      const groups: Counters[] = [];
+      for (const name of OLD) groups.push(join((await simulation.addNode(name)).network));
+      await simulation.sleep(20_000);
+      ok(areJoining(groups));
+      const problems = problemsOf(simulation.node(offsetMs > 0 ? "b" : "a").network);
+      match(problems, /answer from 10.0.0.[^"]*the clock there is ahead of ours: synchronize both clocks/);
+      doesNotMatch(problems, /remove it from `bootstrap`/);
+      simulation.world.node("a").jumpWallClock(-offsetMs);
+      await Promise.all(groups.map(({ when }) => when.online({ timeoutMs: 10_000 })));
+    });
+  });
+}
 
 scenario("a group restarts without its first host, takes a new member, and adds groups", async (nodes) => {
   const fleet = new Fleet(nodes);
