@@ -217,8 +217,6 @@ export class Members {
       if (!this.#plan.observers.includes(node.name)) putBackup(node, WORKLOAD_GROUP, backup);
       this.#startPrograms(this.#join(node));
     }
-    await this.expect("all are online after the restore", HEAL_MS, () => this.cast.areAllOnline);
-    simulation.faults.count("restore");
   }
 
   reachSamePosition(): Promise<void> {

@@ -7,12 +7,12 @@ import { forbidFalseProblems } from "../../invariants/false-problems.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { type Home, isAlive, untilClosed } from "../collections/client.ts";
 import { RENEW_EVERY_MS, serveWithBareMajority, takeEveryLock } from "../collections/liveness.ts";
-import { Members } from "../collections/members.ts";
+import { HEAL_MS, Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, newContext } from "../collections/setup.ts";
 import { JOB_EPISODES } from "../jobs/episodes.ts";
 import { drawJobsPlan } from "../jobs/plan.ts";
-import { comes } from "../nodes/operators.ts";
+import { comes, reportsWaiting } from "../nodes/operators.ts";
 import { Accounts, audit, checkSum, transferOnMember, transferRemotely } from "./accounts.ts";
 import { Actor, type GatewayContext, type Writer } from "./actor.ts";
 import { Copies } from "./copies.ts";
@@ -83,7 +83,7 @@ class GatewayRun {
     await members.sufferFaults(JOB_EPISODES);
     await members.heal();
     context.isCalm = false;
-    if (this.#random.chance(1, 3)) await this.#restore();
+    if (this.#random.chance(1, 3)) await this.#restore(correctClock);
     proxy.faultPercent = 0;
     context.isOver = true;
     await this.#takeEveryLock(clients);
@@ -158,9 +158,12 @@ class GatewayRun {
   #setWrongClock(): () => void {
     const { machine } = this.#random.pick(this.#members.homes).node;
     // A gateway whose clock is far behind would accept a copy of request 1 that has outlasted its session.
-    const offsetMs = this.#random.pick([0, -20_000, 20_000, ...(this.proxy.hasLongDelays ? [] : [-90_000, 90_000])]);
+    let offsetMs = this.#random.pick([0, -20_000, 20_000, ...(this.proxy.hasLongDelays ? [] : [-90_000, 90_000])]);
     machine.jumpWallClock(offsetMs);
-    return () => machine.jumpWallClock(-offsetMs);
+    return () => {
+      machine.jumpWallClock(-offsetMs);
+      offsetMs = 0;
+    };
   }
 
   #connect(host: string): Actor {
@@ -220,7 +223,7 @@ class GatewayRun {
   }
 
   /** The clients keep running while all disks are lost. */
-  async #restore(): Promise<void> {
+  async #restore(correctClock: () => void): Promise<void> {
     const { simulation } = this.context;
     const onLost = this.#ledger.checkpoint();
     await this.#group.sync();
@@ -231,6 +234,13 @@ class GatewayRun {
     this.context.losses++;
     // The backup lacks the latest locks, so only the end of their leases keeps them exclusive.
     await this.#members.restore(Buffer.concat(chunks), LEASE_MS);
+    // The answer of a node whose clock is far ahead does not count, so the operator follows the advice of `waiting`.
+    const { cast } = this.#members;
+    const blamesClock = () => simulation.nodes.some((node) => reportsWaiting(node, /synchronize both clocks/));
+    await comes(this.context, HEAL_MS, () => cast.areAllOnline || blamesClock(), 1_000);
+    if (blamesClock()) correctClock();
+    await this.#members.expect("all are online after the restore", HEAL_MS, () => cast.areAllOnline);
+    simulation.faults.count("restore");
     await simulation.sleep(2 * LEASE_MS);
   }
 

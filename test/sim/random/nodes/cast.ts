@@ -22,6 +22,7 @@ export class GroupMembers {
   readonly #simulation: Simulation;
   readonly #expect: number;
   readonly #observers: ReadonlySet<string>;
+  readonly #staysConnected: (gone: readonly SimulatedNode[]) => boolean;
   readonly #victims = new Set<SimulatedNode>();
   /** Lost stores, each with the number of times that it had been opened by then. */
   readonly #losses = new Map<MemberId, number>();
@@ -33,8 +34,17 @@ export class GroupMembers {
   #stores = 0;
   #lastLossUs = Number.NEGATIVE_INFINITY;
 
-  /** @param observers - names of the members that never vote */
-  constructor(simulation: Simulation, expect: number, observers: ReadonlySet<string>) {
+  /**
+   * @param observers - names of the members that never vote
+   * @param staysConnected - false if the other nodes need one of these as their relay
+   */
+  constructor(
+    simulation: Simulation,
+    expect: number,
+    observers: ReadonlySet<string>,
+    staysConnected: (gone: readonly SimulatedNode[]) => boolean = () => true,
+  ) {
+    this.#staysConnected = staysConnected;
     this.#simulation = simulation;
     this.#expect = expect;
     this.#observers = observers;
@@ -97,10 +107,16 @@ export class GroupMembers {
   /**
    * Picks a node that suffers for a while and comes back: the wanted one or any, often the leader. Mostly a majority is spared, so that the others
    * can show what goes wrong, but not always. Undefined if no node can be spared now.
+   *
+   * The last relay is spared in the same way until all members are online again. If it has no vote, it would otherwise be the only choice while
+   * the group is weak, and would die again before the voters have noticed its previous death and reconnected.
    */
   victim(wanted?: SimulatedNode): SimulatedNode | undefined {
     const isSparing = !this.#simulation.random.chance(1, 8);
-    return this.#pick(wanted, (node) => !isSparing || this.#isMajorityLeft(node, [...this.#victims]));
+    const isSpare = (node: SimulatedNode): boolean =>
+      this.#isMajorityLeft(node, [...this.#victims]) &&
+      (this.areAllOnline || this.#staysConnected([node, ...this.#victims]));
+    return this.#pick(wanted, (node) => !isSparing || isSpare(node));
   }
 
   /**

@@ -4,6 +4,7 @@ import type { FaultKind } from "../../../../src/sim/fault-counter.ts";
 import type { HostOptions, SimulatedNode, Simulation } from "../../../../src/sim/simulation.ts";
 import type { Transport } from "../../../../src/transport/index.ts";
 import { dieAndReturn, withMortal } from "./episodes.ts";
+import { reportsWaiting, seize } from "./operators.ts";
 import type { Bootstrap } from "./reach.ts";
 import type { Episode, NodeEpisodeContext } from "./scene.ts";
 
@@ -26,6 +27,8 @@ export const NO_NAT: NatPlan = { relays: [], isNatShared: false, hasSameAddress:
 const PRIVATE_ADDRESS = "192.168.7.2:7000";
 /** Relayed peers are dialed directly once a minute. */
 const DIRECT_WITHIN_MS = 90_000;
+/** By then a node has logged what its new group waits for. */
+const LOGGED_MS = 15_000;
 
 /** Leaves at least two initial members behind NAT, so that they need a relay between them. */
 export function drawNat(random: SeededRandom, initialMembers: readonly string[]): NatPlan {
@@ -132,6 +135,28 @@ export class Nats {
 function hasDirectLink(from: SimulatedNode, to: SimulatedNode): boolean {
   const links = from.network.inspect().links as readonly { readonly peer: string; readonly relay?: unknown }[];
   return links.some(({ peer, relay }) => peer === to.peerId && relay === undefined);
+}
+
+/**
+ * Follows the advice of `waiting` until the group has formed: removes the addresses behind NAT from `bootstrap`, and restarts the nodes that
+ * wait for them. Such an address never answers, unless its node advertises it.
+ */
+export async function unlistNodesBehindNat(scene: NodeEpisodeContext): Promise<void> {
+  const { simulation, cast, nats, reach, waits } = scene;
+  for (;;) {
+    await simulation.sleep(LOGGED_MS);
+    if (cast.incarnations.length > 0) return;
+    const waiting = simulation.nodes.filter((node) => reportsWaiting(node, /behind NAT.*remove it from `bootstrap`/));
+    if (waiting.length > 0) reach.listOnly(simulation.nodes.filter((node) => nats.isRelay(node)));
+    for (const node of waiting) {
+      await seize(scene, [node]);
+      await waits.ends(node, "network.close", node.close());
+      node.exit();
+      await node.restart();
+      scene.onRestarted(node);
+      scene.release(node);
+    }
+  }
 }
 
 export const NAT_EPISODES: Readonly<Partial<Record<FaultKind, Episode<NodeEpisodeContext>>>> = {

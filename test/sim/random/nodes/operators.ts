@@ -153,6 +153,12 @@ export function isReady(node: SimulatedNode): boolean {
   return node.isUp && !node.isPaused && node.network.status().ready;
 }
 
+/** True if the node reports the problem `waiting` with this advice. */
+export function reportsWaiting(node: SimulatedNode, advice: RegExp): boolean {
+  if (!node.isUp || node.isPaused) return false;
+  return node.network.status().problems.some(({ code, message }) => code === "waiting" && advice.test(message));
+}
+
 /** Takes these nodes for the operator, once no other fault has them. A crash that is under way brings its node back first. */
 export async function seize({ simulation, cast }: GroupEpisodeContext, nodes: readonly SimulatedNode[]): Promise<void> {
   for (const node of nodes) while (!cast.seize(node)) await simulation.sleep(LOOK_MS);

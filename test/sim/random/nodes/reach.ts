@@ -98,6 +98,7 @@ export class BootstrapPlan {
   /** Former addresses of machines. */
   readonly #left: Address[] = [];
   #addresses = 0;
+  #isListed: (node: SimulatedNode) => boolean = () => true;
   #silentUntilUs: number;
   #staleUntilUs = Number.POSITIVE_INFINITY;
 
@@ -129,6 +130,12 @@ export class BootstrapPlan {
     if (side === undefined && this.#plan.bootstrap === "name") return node.network.update({ bootstrap: NAME });
     const others = (side ?? this.#simulation.nodes).filter((other) => other !== node);
     return node.network.update({ bootstrap: others.map(({ address }) => address) });
+  }
+
+  /** Removes all other nodes from the DNS name, or from the `bootstrap` with which nodes start. */
+  listOnly(nodes: readonly SimulatedNode[]): void {
+    if (this.#plan.bootstrap === "name") this.#isListed = (node) => nodes.includes(node);
+    else this.#simulation.optionsAtStart = () => ({ bootstrap: nodes.map(({ address }) => address) });
   }
 
   /** An address that leads nowhere. A node that dials it has to try the next one. */
@@ -190,7 +197,7 @@ export class BootstrapPlan {
     }
     const listed = nodes.filter(({ name }) => world.nowUs >= (this.#appearsAtUs.get(name) ?? 0));
     faults.count("late-name", nodes.length - listed.length);
-    const hosts = listed.flatMap(({ address }) => parseAddress(address)?.host ?? []);
+    const hosts = listed.filter(this.#isListed).flatMap(({ address }) => parseAddress(address)?.host ?? []);
     return this.#plan.isStale && this.#simulation.world.nowUs < this.#staleUntilUs ? [...hosts, GONE] : hosts;
   }
 

@@ -20,7 +20,7 @@ import { driftApart } from "./drift.ts";
 import { GROUP_EPISODES } from "./episodes.ts";
 import { FinalChecks } from "./final-checks.ts";
 import { LeaderWork } from "./leader-work.ts";
-import { NAT_EPISODES, Nats } from "./nat.ts";
+import { NAT_EPISODES, Nats, unlistNodesBehindNat } from "./nat.ts";
 import { OPERATOR_EPISODES } from "./operators.ts";
 import { drawNodePlan, type NodePlan, type RunStyle } from "./plan.ts";
 import { BootstrapPlan, move, silenceNames } from "./reach.ts";
@@ -115,7 +115,9 @@ class NodeRun {
     this.#random = simulation.random.fork("run");
     this.plan = drawNodePlan(simulation.random.fork("plan"), style);
     this.#faultsMs = faultsMs;
-    this.#cast = new GroupMembers(simulation, this.plan.expect, this.plan.observers);
+    this.#cast = new GroupMembers(simulation, this.plan.expect, this.plan.observers, (gone) =>
+      this.#nats.canSpare(gone),
+    );
     this.#builds = new Builds(simulation.random.fork("builds"), this.plan.builds);
     this.#waits = new PendingCalls((ms) => simulation.sleep(ms));
     this.#leaderWork = new LeaderWork({
@@ -173,6 +175,8 @@ class NodeRun {
     for (const node of nodes) this.#join(node);
     // A group on disk waits for a silent address until the operator removes it.
     if (this.plan.isDurable) this.#reach.removeStaleRecord(LIMITS.formingSilenceMs / 2);
+    if (this.plan.isDurable && this.plan.nat.hasSameAddress)
+      unlistNodesBehindNat(this.#scene()).catch((error) => this.#simulation.world.fail(error));
     if (!isStormyStart && divide === undefined) await this.#expectMeeting(FORM_MS);
     // A dead address, a stale DNS record, a node behind NAT and the other side of a divide are silent.
     const { reach, nat } = this.plan;
