@@ -18,7 +18,7 @@ export type Constants = Readonly<Record<string, Readonly<Record<string, string |
 const RETIRED: Readonly<Record<string, readonly string[]>> = {
   "discovery features": ["leave", "dialBack", "admission"],
   "group features": [
-    ...["sharedHeartbeats", "removal", "roles", "termBase", "stateSync"],
+    ...["sharedHeartbeats", "removal", "termBase", "stateSync"],
     ...["spreading", "voteSwaps", "selfCommit", "pacing"],
   ],
 };
