@@ -91,6 +91,7 @@ export function behindNat(plan: ReachPlan, { hasSameAddress }: NatPlan): ReachPl
 export class BootstrapPlan {
   readonly #simulation: Simulation;
   readonly #plan: ReachPlan;
+  readonly #latecomers: ReadonlySet<string>;
   readonly #appearsAtUs = new Map<string, number>();
   readonly #selfDials = new Map<string, number>();
   readonly #moved = new Set<SimulatedNode>();
@@ -102,9 +103,11 @@ export class BootstrapPlan {
   #silentUntilUs: number;
   #staleUntilUs = Number.POSITIVE_INFINITY;
 
-  constructor(simulation: Simulation, plan: ReachPlan) {
+  /** @param latecomers - names of the nodes that were added to the running group, and have not been online yet */
+  constructor(simulation: Simulation, plan: ReachPlan, latecomers: ReadonlySet<string>) {
     this.#simulation = simulation;
     this.#plan = plan;
+    this.#latecomers = latecomers;
     this.#random = simulation.random.fork("reach");
     this.#silentUntilUs = plan.silentMs * 1_000;
     simulation.hasIpv6Alone = plan.hasIpv6Alone;
@@ -204,6 +207,8 @@ export class BootstrapPlan {
   /**
    * Leads each member back to itself at first, and then to the next member that is up. So all get connected. If the load balancer led them anywhere,
    * members could form islands that meet only after minutes. A story tests that.
+   *
+   * It skips latecomers, because `expect` new nodes that reach only each other form a second group unless they have `formation`.
    */
   #balance(from: Address): Address {
     const { nodes, faults } = this.#simulation;
@@ -212,7 +217,7 @@ export class BootstrapPlan {
     if (own === undefined) return from;
     const before = this.#selfDials.get(own.name) ?? 0;
     const others = [...nodes.slice(place + 1), ...nodes.slice(0, place)];
-    const next = others.find(({ isUp }) => isUp);
+    const next = others.find(({ isUp, name }) => isUp && !this.#latecomers.has(name));
     if (before >= this.#plan.selfDials && next !== undefined) return next.address;
     this.#selfDials.set(own.name, before + 1);
     faults.count("self-dial");

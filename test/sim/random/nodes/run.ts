@@ -105,7 +105,7 @@ class NodeRun {
   readonly #clients: Client[] = [];
   readonly #joiners: string[];
   /** Nodes that joined late, and have not been online since. */
-  readonly #latecomers = new Set<SimulatedNode>();
+  readonly #latecomers = new Set<string>();
   #isFaulty = true;
   #isHushed = false;
   #clientIds = 0;
@@ -136,7 +136,7 @@ class NodeRun {
     this.#records = new Records(() => simulation.world.nowUs);
     this.#joiners = [...this.plan.joiners];
     simulation.trace.add("sim", `a ${this.plan.style} run of ${this.plan.founders.length} nodes`);
-    this.#reach = new BootstrapPlan(simulation, this.plan.reach);
+    this.#reach = new BootstrapPlan(simulation, this.plan.reach, this.#latecomers);
     this.#nats = new Nats(simulation, this.plan.nat, this.plan.founders);
   }
 
@@ -328,8 +328,8 @@ class NodeRun {
   }
 
   async #joinLate(name: string): Promise<SimulatedNode> {
+    this.#latecomers.add(name);
     const node = await this.#addNode(name);
-    this.#latecomers.add(node);
     this.#join(node);
     this.#onRestarted(node, "late-join");
     return node;
@@ -394,7 +394,7 @@ class NodeRun {
     this.#waits.watch(node, "when.online", group.when.online()).then(
       () => {
         // A node that died before it was online counts as late, too, once it is online.
-        if (this.#latecomers.delete(node)) this.#simulation.faults.count("late-join");
+        if (this.#latecomers.delete(node.name)) this.#simulation.faults.count("late-join");
         if (kind !== "late-join") this.#simulation.faults.count(kind);
       },
       () => {},
