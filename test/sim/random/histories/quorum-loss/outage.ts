@@ -22,6 +22,8 @@ export class Outage {
   readonly #isQuiet: boolean;
   /** The members that are behind a partition until it heals. */
   #apart: readonly Member[] = [];
+  /** The survivors whose connections to the lost voters stay half-open until they time out. */
+  #lagging: readonly Member[] = [];
   /** The partition is between the survivors, who all see the voters exit. Only with `autoRecover`, and without an operator. */
   readonly #areSurvivorsSplit: boolean;
 
@@ -80,11 +82,11 @@ export class Outage {
       await simulation.sleep(3_000);
     } else {
       const doAllLag = random.chance(1, 2);
-      const lagging = this.#survivors.filter(() => doAllLag || random.chance(1, 3));
-      const reconnect = cluster.partition(lagging);
+      this.#lagging = this.#survivors.filter(() => doAllLag || random.chance(1, 3));
+      const reconnect = cluster.partition(this.#lagging);
       endLag = () => {
         // The connections would otherwise deliver the entries that the partition has held up.
-        for (const { node } of lagging)
+        for (const { node } of this.#lagging)
           for (const lost of this.#lost.keys()) simulation.breakConnections("half-open", node, lost.node);
         reconnect();
       };
@@ -107,13 +109,24 @@ export class Outage {
     return heal;
   }
 
-  /** The survivors report `no-quorum` and reject commands, but answer weak reads. */
+  /**
+   * Until a recovery, the survivors report `no-quorum` and reject commands, but answer weak reads. A lagging survivor is only `offline` until its
+   * half-open connections time out, and a survivor that saw the voters exit may recover the group automatically before that.
+   */
   async #checkSurvivors(): Promise<void> {
     const isDown = ({ group }: Member): boolean => group.state === "no-quorum";
-    await this.#cluster.expect("the survivors report `no-quorum`", () => this.#survivors.every(isDown));
+    const { recoveries } = this.promises;
+    const reported = new Set<Member>();
+    await this.#cluster.expect("the survivors report `no-quorum`", () => {
+      if (recoveries.length > 0)
+        return this.#survivors.every((one) => reported.has(one) || this.#lagging.includes(one));
+      for (const member of this.#survivors.filter(isDown)) reported.add(member);
+      return this.#survivors.every(isDown);
+    });
+    if (recoveries.length > 0) return;
     for (const member of this.#survivors) this.#cluster.writes.checkpoint(member, new Map())(await member.read("weak"));
     const member = this.#random.pick(this.#survivors);
-    if (await this.#cluster.writes.write(member, 50))
+    if ((await this.#cluster.writes.write(member, 50)) && member.incarnation === this.#incarnation)
       throw new RunViolation("one-history", `${member.name} acknowledged a command without a quorum`);
   }
 
