@@ -17,8 +17,8 @@ export class TimerDelays {
   readonly #group: string;
   readonly #problems: GroupProblems;
   #rejectedSinceMs: number | undefined;
-  /** Since when this member has led, and has had a due timer at all times. */
-  #behindSinceMs: number | undefined;
+  /** Defined while this member leads, and has had a due timer at every check. */
+  #behind: { checkedMs: number; totalMs: number; longestMs: number } | undefined;
   #isLate = false;
 
   constructor(group: string, problems: GroupProblems) {
@@ -46,8 +46,8 @@ export class TimerDelays {
    */
   check(overdue: Overdue | undefined, nowMs: number): void {
     if (overdue === undefined) this.onAccepted();
-    this.#behindSinceMs = overdue && (this.#behindSinceMs ?? nowMs);
-    const lateMs = Math.min(overdue?.lateMs ?? 0, nowMs - (this.#behindSinceMs ?? nowMs));
+    this.#behind = overdue && (this.#behind ?? { checkedMs: nowMs, totalMs: 0, longestMs: 0 });
+    const lateMs = Math.min(overdue?.lateMs ?? 0, this.#countTimeBehind(nowMs));
     // It ends only at half the limit, so that it does not flap.
     const isLate = this.#rejectedSinceMs === undefined && lateMs > DELAYED_AFTER_MS / (this.#isLate ? 2 : 1);
     if (overdue !== undefined && isLate) {
@@ -56,5 +56,19 @@ export class TimerDelays {
       this.#problems.begin("timers-late", "", text, { isLoggedOnce: true });
     } else if (this.#isLate) this.#problems.end("timers-late", "");
     this.#isLate = isLate;
+  }
+
+  /**
+   * How long this leader has tried to catch up. Rejected rounds are an outage, and do not count. Nor does the longest
+   * of the others, because a round during which the process was paused looks just like a slow one.
+   */
+  #countTimeBehind(nowMs: number): number {
+    const behind = this.#behind;
+    if (behind === undefined) return 0;
+    const roundMs = this.#rejectedSinceMs === undefined ? nowMs - behind.checkedMs : 0;
+    behind.checkedMs = nowMs;
+    behind.totalMs += roundMs;
+    behind.longestMs = Math.max(behind.longestMs, roundMs);
+    return behind.totalMs - behind.longestMs;
   }
 }
