@@ -2,7 +2,7 @@
 import { type ChildProcess, type ChildProcessByStdio, fork, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { createInterface, type Interface } from "node:readline";
 import type { Readable } from "node:stream";
 import { program } from "./program.ts";
@@ -87,16 +87,13 @@ export class Children {
 }
 
 /** Distinct ports that were free a moment ago. */
-export async function freePorts(count: number, host = "127.0.0.1"): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, host));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
+export async function freePorts(count: number): Promise<readonly number[]> {
+  const first = await freePortRange(count);
+  return Array.from({ length: count }, (_, at) => first + at);
 }
 
-export async function freePort(host?: string): Promise<number> {
-  return (await freePorts(1, host))[0] as number;
+export function freePort(): Promise<number> {
+  return freePortRange(1);
 }
 
 /** The first of `count` consecutive ports that were free a moment ago. They are below those that the system assigns to outgoing connections. */

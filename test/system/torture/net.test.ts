@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { after, describe, it } from "node:test";
-import { freePort } from "../../support/children.ts";
+import { freePortRange } from "../../support/children.ts";
 import { Net, type Place, PROXY_HOST } from "./net.ts";
 
 // The first member is a socket bound to its own address. The second one is a server that keeps the received data.
@@ -30,9 +30,10 @@ interface Stage {
 
 async function stage(): Promise<Stage> {
   const { server, port } = await portOf(HOSTS[1]);
+  const proxyPort = await freePortRange(2);
   const places: Place[] = [
-    { host: HOSTS[0], port: 1, proxyPort: await freePort(PROXY_HOST) },
-    { host: HOSTS[1], port, proxyPort: await freePort(PROXY_HOST) },
+    { host: HOSTS[0], port: 1, proxyPort },
+    { host: HOSTS[1], port, proxyPort: proxyPort + 1 },
   ];
   const net = new Net(places);
   await net.listen();
