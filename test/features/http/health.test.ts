@@ -65,9 +65,11 @@ scenario("a probe that names the group keeps passing on the survivors while they
   const survivors = NAMES.filter((name) => name !== leader).map((name) => handler(nodes.network(name)));
   const answers = new Set<string>();
   nodes.kill(leader);
-  for (let ms = 0; ms < 4_000; ms += 25) {
+  const endMs = nodes.nowMs() + 4_000;
+  while (nodes.nowMs() < endMs) {
     for (const health of survivors) answers.add(ask(health, "/readyz?group=counter"));
-    await nodes.sleep(25);
+    // An election after a crash can be over within a few milliseconds.
+    await nodes.sleep(answers.size < 2 ? 1 : 25);
   }
   deepEqual([...answers].sort(), ["200 ok", "200 ok\ngroup counter has no leader"]);
 });
