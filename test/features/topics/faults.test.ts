@@ -29,6 +29,17 @@ function matches({ selector }: Reader, channel: string): boolean {
   return typeof selector === "string" ? channel === selector : channel.startsWith(selector.prefix);
 }
 
+/** True if the reader has received a message, but not the one before it from the same publisher. */
+function hasSkipped(reader: Reader, published: readonly Published[]): boolean {
+  const received = new Set(reader.got.map(({ value }) => value));
+  return reader.got.some(({ from, value }) => {
+    const previous = published.findLast(
+      (one) => one.value < value && one.from === from && matches(reader, one.channel),
+    );
+    return previous !== undefined && previous.value >= reader.since && !received.has(previous.value);
+  });
+}
+
 /** Each publisher's messages arrive in order, and each gap is reported. Returns the number of gaps. */
 function checkReader(reader: Reader, published: readonly Published[], publishers: readonly PeerId[]): number {
   let gaps = 0;
@@ -136,7 +147,9 @@ it("delivers in order or reports a gap, under random faults", () =>
     for (const name of ["a", "b", "c"]) await sim.addNode(name);
     const publisher = await sim.addNode("only-publishes");
     const scenario = new Scenario(sim);
-    for (let round = 0; round < 12; round++) {
+    // Random faults may lose nothing, so they continue until a reader has missed a message.
+    const hasGap = (): boolean => scenario.readers.some((reader) => hasSkipped(reader, scenario.published));
+    for (let round = 0; round < 12 || (round < 60 && !hasGap()); round++) {
       const endFault = await scenario.disturb();
       for (let step = sim.random.between(10, 70); step > 0; step--) {
         const node = scenario.pick(sim.nodes.filter(({ isPaused }) => !isPaused));
