@@ -122,7 +122,7 @@ export class InMachine extends Customers {
     // Older builds reject the option, even if it is false.
     const snapshots = concurrentSnapshots ? { concurrentSnapshots } : {};
     this.#machine = isClass
-      ? defineClassMachine("customers", () => new CustomerTable(), snapshots)
+      ? defineClassMachine("customers", () => new CustomerTable(), { commands: "unnamed", ...snapshots })
       : defineMachine("customers", { ...FUNCTIONS, ...snapshots });
   }
 

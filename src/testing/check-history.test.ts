@@ -169,17 +169,19 @@ class Sum {
     return this.sum;
   }
 }
-const Sums = defineClassMachine("sum", () => new Sum());
+const Sums = defineClassMachine("sum", () => new Sum(), { commands: "unnamed" });
 const SUMS = { commands: () => 1, queries: () => "sum" as const, runs: 5 };
 
 test("queries reveal the state of a class without snapshots", () => {
   throws(() => recordHistory(Sums, { commands: () => 1 }), /`queries` is required/);
-  const changed = defineClassMachine("sum", () => Object.assign(new Sum(), { sum: 7 }));
+  const changed = defineClassMachine("sum", () => Object.assign(new Sum(), { sum: 7 }), { commands: "unnamed" });
   throws(() => checkHistory(changed, recordHistory(Sums, SUMS)), /query 'sum'.* is 1 in the recording, but 8/);
 });
 
 test("commands also run after a restore, which reveals a field that it does not set", () => {
-  const forgetful = defineClassMachine("sum", () => Object.assign(new Sum(), { snapshot: () => [], restore() {} }));
+  const forgetful = defineClassMachine("sum", () => Object.assign(new Sum(), { snapshot: () => [], restore() {} }), {
+    commands: "unnamed",
+  });
   throws(() => checkHistory(forgetful, recordHistory(forgetful, SUMS)), /snapshot was restored, command 2/);
 });
 
@@ -193,13 +195,13 @@ test("old commands are decoded with their codec", () => {
   throws(
     () =>
       checkHistory(
-        defineClassMachine("sum", () => new Sum(), { codec }),
+        defineClassMachine("sum", () => new Sum(), { commands: "unnamed", codec }),
         recording,
       ),
     /previousCodecs/,
   );
   checkHistory(
-    defineClassMachine("sum", () => new Sum(), { codec, previousCodecs: ["default"] }),
+    defineClassMachine("sum", () => new Sum(), { commands: "unnamed", codec, previousCodecs: ["default"] }),
     recording,
   );
 });

@@ -45,7 +45,7 @@ test("the group agrees on the named commands of a class, if it has a list", () =
   for (const command of ["leave", { type: "leave", id: 1 }, { leave: 1 }])
     equal(nameOnBothSides(runtime, command), "leave");
   equal(nameOnBothSides(runtime, 7), undefined);
-  for (const none of [undefined, "unnamed"]) equal(nameOnBothSides(runtimeOf(define(none)), "leave"), undefined);
+  equal(nameOnBothSides(runtimeOf(define("unnamed")), "leave"), undefined);
 });
 
 test("the group agrees on every command of a `defineMachine`", () => {
@@ -59,6 +59,16 @@ test("the group agrees on every command of a `defineMachine`", () => {
 test("an invalid list is rejected", () => {
   for (const names of ["leave", null, [], [1], [""], ["x".repeat(127)]])
     throws(() => define(names), { code: "bad-option" });
+});
+
+test("a class must say which commands it has", () => {
+  const create = () => ({ apply: () => 0, query: () => 0 });
+  const required = { code: "bad-option", message: /`commands`.*is required for class `line`.*"unnamed"/ };
+  // @ts-expect-error no options
+  throws(() => defineClassMachine("line", create), required);
+  // @ts-expect-error no `commands`
+  throws(() => defineClassMachine("line", create, { version: 2 }), required);
+  throws(() => define(undefined), required);
 });
 
 test("`addedCommands` is rejected with its replacement", () => {

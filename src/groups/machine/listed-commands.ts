@@ -35,7 +35,7 @@ export type CompleteList<Command, Names extends readonly string[]> =
       ? unknown
       : { readonly missing: Exclude<CommandName<Command>, Names[number]> };
 
-export type ListStatus = "listed" | "unnamed" | "missing";
+export type ListStatus = "listed" | "unnamed";
 
 /** The start of each name of a list, as members send and store it. See `writeSupport`. */
 export const LIST_PREFIX = "\0=";
@@ -62,20 +62,15 @@ export function checkCommands(names: readonly string[] | "unnamed" = "unnamed"):
 }
 
 /**
- * Called for a voter on a deployed node. Without a list, its next deploy could lose a new command.
+ * Requires the option, because a deploy could lose a new command of a class whose author has overlooked it.
  *
  * @throws `bad-option`
  */
-export function checkDeployable({ name, fromClass }: MachineRuntime): void {
-  if (fromClass?.commands !== "missing") return;
-  const problem = `is required for class \`${name}\` on a deployed node, so that no member ignores a command that it lacks`;
+export function listStatusOf(name: string, commands: unknown): ListStatus {
+  if (commands !== undefined) return commands === "unnamed" ? commands : "listed";
+  const problem = `is required for class \`${name}\`, so that no member ignores a command that it lacks`;
   const fix = 'pass `{ commands: ["pay", "refund"] }` with all their names to `defineClassMachine`';
   throw badOption("commands", `${problem}: ${fix}, or \`{ commands: "unnamed" }\` if they have none`);
-}
-
-export function listStatusOf(commands: unknown): ListStatus {
-  if (commands === undefined) return "missing";
-  return commands === "unnamed" ? commands : "listed";
 }
 
 export function hasList(runtime: Pick<MachineRuntime, "fromClass">): boolean {

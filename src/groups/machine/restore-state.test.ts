@@ -84,7 +84,7 @@ test("a plain snapshot goes to a migration, and never to `restore`", () => {
   for (const chunks of [start({ a: 1 }).snapshot(), [...plainChunks({ a: 1 })]]) {
     throws(() => start({ a: 0 }, chunks, custom), /add a function to `migrations`/);
     deepEqual(start({ a: 0 }, chunks, { ...custom, migrations: { 2: () => {} } }).state, { a: 1 });
-    const instance = runtimeOf(defineClassMachine("till", create)).create();
+    const instance = runtimeOf(defineClassMachine("till", create, { commands: "unnamed" })).create();
     throws(() => instance.restore?.(chunks, 1), /cannot read the snapshot/);
   }
 });
@@ -95,5 +95,8 @@ test("an application's chunks reach `restore` even if they resemble plain pieces
 });
 
 test("only an application's state machine checks its replay", () => {
-  deepEqual([runtimeOf(NoOp).checksReplay, runtimeOf(defineClassMachine("till", create)).checksReplay], [false, true]);
+  deepEqual(
+    [runtimeOf(NoOp).checksReplay, runtimeOf(defineClassMachine("till", create, { commands: "unnamed" })).checksReplay],
+    [false, true],
+  );
 });

@@ -63,7 +63,7 @@ export function functions(orders: Group<typeof Orders>, jobs: CollectionGroup): 
 const Ledger = defineClassMachine(
   "ledger",
   () => ({ apply: (_: { type: "paid"; receipt: number } | { type: "failed" }) => {}, query: () => 0 }),
-  { emits: [Charges] },
+  { commands: "unnamed", emits: [Charges] },
 );
 
 export function classes(ledger: Group<typeof Ledger>, jobs: CollectionGroup): void {

@@ -34,6 +34,12 @@ class Orders {
   }
 }
 
-defineClassMachine("class", () => new Orders(), { onTimer: (id) => ({ type: "timeOut", id }) as const });
-// @ts-expect-error: there is no such command
-defineClassMachine("class", () => new Orders(), { onTimer: (id) => ({ type: "ring", id }) as const });
+defineClassMachine("class", () => new Orders(), {
+  commands: "unnamed",
+  onTimer: (id) => ({ type: "timeOut", id }) as const,
+});
+defineClassMachine("class", () => new Orders(), {
+  commands: "unnamed",
+  // @ts-expect-error: there is no such command
+  onTimer: (id) => ({ type: "ring", id }) as const,
+});

@@ -72,7 +72,7 @@ export async function rungOn(group: Alarms): Promise<string[]> {
 }
 
 /** A class that lists each command except `set`, with the id of its timer. */
-export function classAlarms(typeOf: (id: string) => string, commands?: string[]) {
+export function classAlarms(typeOf: (id: string) => string, commands: string[] | "unnamed" = "unnamed") {
   const create = () => {
     let rung: string[] = [];
     return {

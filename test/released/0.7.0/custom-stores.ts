@@ -26,7 +26,7 @@ class NumberList {
   }
 }
 
-const machine = defineClassMachine("numbers", () => new NumberList());
+const machine = defineClassMachine("numbers", () => new NumberList(), { commands: "unnamed" });
 
 function joinOn(network: Network, name: string, storage: StorageFactory) {
   return network.groups.join(name, { machine, storage, expect: 1, tuning: { snapshotEveryEntries: 8 } });

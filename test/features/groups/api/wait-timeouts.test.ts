@@ -4,7 +4,9 @@ import { scenario } from "../../../support/groups/nodes.ts";
 
 scenario("the message of a `when.online` that timed out says why the group is offline", async (nodes) => {
   const join = async (name: string) => {
-    const machine = defineClassMachine("fees", () => ({ signature: () => name, apply() {}, query() {} }));
+    const machine = defineClassMachine("fees", () => ({ signature: () => name, apply() {}, query() {} }), {
+      commands: "unnamed",
+    });
     return (await nodes.start(name)).groups.join("fees", { machine, expect: 2 });
   };
   await join("ada");

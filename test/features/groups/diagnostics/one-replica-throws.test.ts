@@ -23,7 +23,7 @@ function withoutSnapshots(isFaulty: boolean) {
       return this.total;
     }
   }
-  return defineClassMachine("bills", () => new Bills());
+  return defineClassMachine("bills", () => new Bills(), { commands: "unnamed" });
 }
 
 /** Runs a command that throws only on `cyd`, and checks that only its log has the error. */

@@ -160,7 +160,10 @@ function tillClass({
       } as State;
     }
   }
-  return defineClassMachine("till", () => (hasSnapshots ? new SavedTill() : new Till()), options);
+  return defineClassMachine("till", () => (hasSnapshots ? new SavedTill() : new Till()), {
+    commands: "unnamed",
+    ...options,
+  });
 }
 
 type Details = Partial<Change> & Pick<Change, "expected">;

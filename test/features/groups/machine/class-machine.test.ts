@@ -68,7 +68,8 @@ class Journal {
   }
 }
 
-const counter = (settings?: Settings) => defineClassMachine("counter", () => new Counter(settings));
+const counter = (settings?: Settings) =>
+  defineClassMachine("counter", () => new Counter(settings), { commands: "unnamed" });
 const SEEDS = { seeds: 2 };
 
 test("a class replicates with its signature, its preference and a batch that returns nothing", () =>
@@ -89,12 +90,16 @@ test("a class replicates with its signature, its preference and a batch that ret
 
 test("`applyBatch` gets the context of the batch and of each command, and may return results", () =>
   simulate(async (sim) => {
-    const machine = defineClassMachine("batch", () => ({
-      apply: (_: null): string => "single",
-      applyBatch: (commands: readonly null[], context: BatchContext) =>
-        commands.map((_, at) => `${context.position}/${context[at]?.position}`),
-      query: () => 0,
-    }));
+    const machine = defineClassMachine(
+      "batch",
+      () => ({
+        apply: (_: null): string => "single",
+        applyBatch: (commands: readonly null[], context: BatchContext) =>
+          commands.map((_, at) => `${context.position}/${context[at]?.position}`),
+        query: () => 0,
+      }),
+      { commands: "unnamed" },
+    );
     const { ada } = await sim.group(machine, ["ada"]);
     deepEqual((await ada.group.executeMany([null, null])).result, ["1/1", "1/2"]);
     equal((await ada.group.execute(null)).result, "single");
@@ -102,7 +107,7 @@ test("`applyBatch` gets the context of the batch and of each command, and may re
 
 test("`stateSync` catches a member up, with `this` as the state", () =>
   simulate(async (sim) => {
-    const machine = defineClassMachine("journal", () => new Journal());
+    const machine = defineClassMachine("journal", () => new Journal(), { commands: "unnamed" });
     const { ada, cyd } = await sim.group(machine, ["ada", "bob", "cyd"], { tuning: { snapshotEveryEntries: 10 } });
     await cyd.group.execute("first");
     await sim.sleep(1_000);
@@ -132,13 +137,14 @@ test("mistakes get errors that show the fix", () =>
     const { groups } = (await sim.node("ada")).network;
     for (const given of [new Counter(), Counter] as never[]) {
       throws(() => groups.join("g", { machine: given, expect: 1 }), /defineClassMachine\("counter"/);
-      throws(() => defineClassMachine("c", given), /\(\) => new Counter/);
+      throws(() => defineClassMachine("c", given, { commands: "unnamed" }), /\(\) => new Counter/);
     }
     throws(
       () => groups.join("g", { machine: counter({ leadership: "Observer" as never }), expect: 1 }),
       /mean `observer`/,
     );
-    const define = (fields: object) => () => defineClassMachine("c", () => Object.assign(new Counter(), fields));
+    const define = (fields: object) => () =>
+      defineClassMachine("c", () => Object.assign(new Counter(), fields), { commands: "unnamed" });
     throws(define({ stateSync: () => LogReplaySync }), /new LogReplaySync/);
     throws(define({ signature: "v1" }), /must be a method/);
   }, SEEDS));

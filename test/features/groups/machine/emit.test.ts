@@ -116,7 +116,7 @@ it("`checkMachine` compares the messages of two replicas, and of `applyBatch` an
     applyBatch: () => {},
     query: () => 0,
   });
-  const forgetful = defineClassMachine("any", create, { emits: [Mails], batchAcrossCalls: true });
+  const forgetful = defineClassMachine("any", create, { commands: "unnamed", emits: [Mails], batchAcrossCalls: true });
   throws(() => checkMachine(forgetful, { commands: () => "ada", runs: 8 }), /`apply` emitted different messages/);
 });
 
@@ -131,7 +131,7 @@ it("an acknowledgement splits a batch, and only removes messages up to its own",
       return commands.map((to) => (to === "rejected" ? new Rejection("no") : -1));
     },
   });
-  const machine = defineClassMachine("any", create, { emits: [Mails] });
+  const machine = defineClassMachine("any", create, { commands: "unnamed", emits: [Mails] });
   const [log, copy] = [new LocalLog(machine, 1, 0), new MachineCopy(machine)];
   const upTo = (position: number, origin = copy.outbox?.history.incarnation as string) =>
     acknowledgingCommand({ queue: "mails", origin, position, part: 0, received: 3 });
@@ -196,6 +196,7 @@ it("stores the formats of 0.9.0", () => {
 it("a raw codec cannot produce an acknowledgement", () => {
   const codec = { name: "raw", encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
   const machine = defineClassMachine("any", () => ({ apply: (_: Uint8Array) => 0, query: () => 0 }), {
+    commands: "unnamed",
     emits: [Mails],
     codec,
   });

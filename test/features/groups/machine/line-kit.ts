@@ -3,7 +3,7 @@ import { defineClassMachine } from "../../../../src/groups/index.ts";
 export const [JOIN, LEAVE] = [{ type: "join" }, { type: "leave" }];
 
 /** A class that ignores `leave` unless it has that command. */
-export function line(hasLeave: boolean, options: object = {}, define = defineClassMachine) {
+export function line(hasLeave: boolean, options: object = { commands: "unnamed" }, define = defineClassMachine) {
   const create = () => {
     let length = 0;
     return {
@@ -19,7 +19,7 @@ export function line(hasLeave: boolean, options: object = {}, define = defineCla
       },
     };
   };
-  return define("line", create, options);
+  return define("line", create, options as { commands: "unnamed" });
 }
 
 export const Old = line(false, { commands: ["join"] });

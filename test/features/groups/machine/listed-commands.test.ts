@@ -1,6 +1,4 @@
-import { equal, match, rejects, throws } from "node:assert/strict";
-import { test } from "node:test";
-import { Network } from "../../../../src/index.ts";
+import { equal, match, rejects } from "node:assert/strict";
 import { expectErrors, scenario } from "../../../support/groups/nodes.ts";
 import { deployer, repeat } from "../../../support/groups/redeploy.ts";
 import { JOIN, LEAVE, line, New, Old } from "./line-kit.ts";
@@ -65,21 +63,4 @@ scenario("a member without a list becomes a voter and the leader of a group that
   equal((await listed.execute(LEAVE)).result, 0);
   await listed.transferLeadership(nodes.network("bob").peerId);
   for (const group of [listed, ...others]) equal((await group.executeMany([JOIN, LEAVE])).result[0], 1);
-});
-
-test("only a voter on a deployed node must say which commands its class has", async (t) => {
-  const before = process.env["NODE_ENV"];
-  t.after(() => (before === undefined ? delete process.env["NODE_ENV"] : (process.env["NODE_ENV"] = before)));
-  for (const mode of ["production", "development"]) {
-    process.env["NODE_ENV"] = mode;
-    const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
-    t.after(() => network.close());
-    const join = (name: string, machine: typeof New) =>
-      network.groups.join(name, { machine, expect: 1, storage: "memory" }).execute(JOIN);
-    if (mode === "development") await join("missing", line(true));
-    else throws(() => join("missing", line(true)), { code: "bad-option", message: /`commands`.*`line`.*"unnamed"/ });
-    await join("listed", New);
-    await join("unnamed", line(true, { commands: "unnamed" }));
-    network.groups.join("observed", { machine: line(true), leadership: "observer" });
-  }
 });

@@ -30,7 +30,7 @@ scenario("a class emits from its first command on, sets a timer, and never sees 
   });
   const network = await nodes.start("ada");
   const group = network.groups.join("shop", {
-    machine: defineClassMachine("shop", create, { emits: [Mails] }),
+    machine: defineClassMachine("shop", create, { commands: "unnamed", emits: [Mails] }),
     expect: 1,
   });
   const watch = group.watch()[Symbol.asyncIterator]();

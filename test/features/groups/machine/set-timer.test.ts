@@ -126,7 +126,11 @@ it("`checkMachine` fires timers between the generated commands, and compares the
     applyBatch: () => {},
     query: () => 0,
   });
-  const forgetful = defineClassMachine("any", create, { onTimer: (id) => id, batchAcrossCalls: true });
+  const forgetful = defineClassMachine("any", create, {
+    commands: "unnamed",
+    onTimer: (id) => id,
+    batchAcrossCalls: true,
+  });
   throws(() => checkMachine(forgetful, { commands: () => "a", runs: 8 }), /`apply` set different timers/);
 });
 
@@ -164,7 +168,7 @@ it("a firing runs only while its timer is set and due, in `applyBatch` too", () 
       for (const [at, command] of commands.entries()) apply(command, contexts[at] as ApplyContext);
     },
   });
-  const machine = defineClassMachine("any", create, { onTimer: (id) => id });
+  const machine = defineClassMachine("any", create, { commands: "unnamed", onTimer: (id) => id });
   const fire = (id: string, atMs = 0, position = 1) => firingCommand({ id, atMs, position }, `fired ${id}`);
   const commands = ["set", fire("a", 0, 2), "cancel", fire("a"), fire("a"), fire("b"), fire("c", 9)];
   for (const isBatch of [false, true]) {

@@ -27,7 +27,7 @@ class SignedTable extends Table {
     return SYNC;
   }
 }
-const Moved = defineClassMachine("table", () => new SignedTable());
+const Moved = defineClassMachine("table", () => new SignedTable(), { commands: "unnamed" });
 
 /** Writes before and after the upgrade, and then restarts a member and reads everything. */
 async function expectMove(nodes: Nodes, before: AnyMachine, after: AnyMachine): Promise<void> {
@@ -62,7 +62,7 @@ scenario("a group whose `signature()` was ignored opens with a higher `version`"
   return expectMove(
     nodes,
     defineStateMachine("table", { create }),
-    defineClassMachine("table", create, { version: 2 }),
+    defineClassMachine("table", create, { commands: "unnamed", version: 2 }),
   );
 });
 

@@ -42,7 +42,7 @@ function theatre(version: number): AnyMachine {
       this.guests = saved.holders ?? saved.taken;
     },
   });
-  return defineClassMachine("seats", create, { version });
+  return defineClassMachine("seats", create, { commands: "unnamed", version });
 }
 
 interface Change {

@@ -159,7 +159,10 @@ scenario("compacting waits for the replay check, and needs `force` if a custom s
 scenario("compacting fails with the reason", async (nodes) => {
   const { groups } = await nodes.start("ada");
   const join = (name: string, methods: object) =>
-    groups.join(name, { expect: 1, machine: defineClassMachine(name, () => ({ apply() {}, query() {}, ...methods })) });
+    groups.join(name, {
+      expect: 1,
+      machine: defineClassMachine(name, () => ({ apply() {}, query() {}, ...methods }), { commands: "unnamed" }),
+    });
   await rejects(join("plain", {}).compact(), failure("no-snapshot"));
   let chunk: unknown = Symbol();
   const group = join("broken", { snapshot: () => [chunk], restore() {} });

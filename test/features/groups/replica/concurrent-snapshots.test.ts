@@ -61,7 +61,8 @@ class Ledger {
   }
 }
 
-const asClass = (create: () => Ledger) => defineClassMachine("bank", create, { concurrentSnapshots });
+const asClass = (create: () => Ledger) =>
+  defineClassMachine("bank", create, { commands: "unnamed", concurrentSnapshots });
 const KINDS = { functions, "a class": (cents?: number) => asClass(() => new Ledger(cents)) };
 
 it("the option is rejected with a generator, or without snapshots", () => {

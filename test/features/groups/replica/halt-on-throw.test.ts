@@ -7,7 +7,7 @@ import { deployer } from "../../../support/groups/redeploy.ts";
 const HALTED = "the state machine failed. This member still stores the log and votes, but cannot serve requests";
 const NAMES = ["ada", "bob", "cyd"];
 
-interface Build extends ClassMachineOptions<number> {
+interface Build extends Omit<ClassMachineOptions<number>, "commands"> {
   readonly isFixed?: boolean;
   readonly hasBatches?: boolean;
   readonly onApply?: () => void;
@@ -24,7 +24,7 @@ function ledger(seen: number[], { isFixed, hasBatches, onApply, ...options }: Bu
   const applyBatch = (amounts: readonly number[], context: ApplyContext) =>
     amounts.map((amount) => apply(amount, context));
   const create = () => ({ apply, query: (_: null) => seen, ...(hasBatches && { applyBatch }) });
-  return defineClassMachine("ledger", create, { onThrow: "halt", ...options });
+  return defineClassMachine("ledger", create, { commands: "unnamed", onThrow: "halt", ...options });
 }
 
 for (const [path, build] of Object.entries<Build>({

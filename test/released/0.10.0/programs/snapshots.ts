@@ -21,7 +21,7 @@ class Bank {
     this.#deposits = [...chunks].flat() as number[];
   }
 }
-const Banks = defineClassMachine("bank", () => new Bank(), { concurrentSnapshots: true });
+const Banks = defineClassMachine("bank", () => new Bank(), { commands: "unnamed", concurrentSnapshots: true });
 checkMachine(Banks, { commands: (random) => Math.floor(random() * 100) });
 
 const Words = defineMachine("words", {

@@ -13,8 +13,9 @@ const create = () => {
   let balance = 0;
   return { apply: (amount: number) => (balance += amount), query: () => balance };
 };
-const Account = defineClassMachine("account", create);
+const Account = defineClassMachine("account", create, { commands: "unnamed" });
 const Wallet = defineClassMachine("wallet", create, {
+  commands: "unnamed",
   previousNames: ["account"],
   codec: decimal,
   previousCodecs: ["default"],

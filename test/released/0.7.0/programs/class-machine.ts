@@ -19,7 +19,7 @@ class Counter {
   }
 }
 
-const machine = defineClassMachine("counter", () => new Counter());
+const machine = defineClassMachine("counter", () => new Counter(), { commands: "unnamed" });
 const log: LogStore = new InMemoryLogStore();
 
 const network = await Network.create("shop", { expect: 1, listen: "127.0.0.1:0", logger: false });

@@ -33,7 +33,7 @@ const wasOnDisk = isOnDisk("ada@example.com");
 await users.compact({ timeoutMs: 30_000 });
 console.log(`on disk: ${wasOnDisk}, then ${isOnDisk("ada@example.com")}`);
 
-const machine = defineClassMachine("ledger", () => new Ledger(), { onThrow: "halt" });
+const machine = defineClassMachine("ledger", () => new Ledger(), { commands: "unnamed", onThrow: "halt" });
 const ledger = network.groups.join("ledger", { machine });
 await ledger.execute(1_200);
 await ledger
