@@ -906,6 +906,21 @@ tests:
               summary: "The outbox of orders is nearly full"
               description: "At the limit, the commands that emit to its fullest queue fail. Resume the delivery, or raise `maxOutboxBytes`. As a last resort, `dropMessages` discards a queue's messages, whose jobs then never run or reach `onEnd`."
 
+  - name: idempotency keys that fill up
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="keys-full",level="advisory"}'
+        values: "1x4"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikKeysFull, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikKeysFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The idempotency keys of orders are nearly full"
+              description: "At the limit, calls with a new key fail. Raise `idempotency.maxBytes`."
+
   - name: a failing service, one without a server, and one that restarts
     interval: 1m
     input_series:

@@ -15,12 +15,16 @@ export const RESEND_MS_MAX = 60_000;
 const SKEW_MS_MIN = 5_000;
 /** Errors that depend only on the bytes of a call, if the gateways are configured alike. */
 const INVALID_CALL_CODES = ["bad-option", "not-allowed", "not-encodable", "schema-rejected", "too-large"];
+/** Errors that every copy of a keyed call would get, because its key is not kept for it. */
+const KEYED_REFUSAL_CODES = ["key-reused", "command-failed", "command-unsupported", "group-full"];
 /** Errors that a later attempt may not get. */
 const OUTAGE_CODES = ["group-offline", "outcome-unknown"];
 
 export interface BatchedCall {
   readonly text: string;
   readonly isSettled: boolean;
+  /** Like `Batch.arrivals`, for a keyed call, whose attempts are in different batches. */
+  keyedArrivals: number;
 }
 
 /** The calls of one request, and what its attempts have proven about them. */
@@ -82,6 +86,7 @@ export class Batch<Call extends BatchedCall> {
     const { session, seq } = fields;
     const number = this.#kind === "execute" ? { session: `execute:${session}:${seq}`, seq: undefined } : {};
     this.arrivals++;
+    if (this.#kind === "keyed") for (const call of this.calls) call.keyedArrivals++;
     const calls = this.calls.map(({ text }) => text).join(",");
     return withField(JSON.stringify({ ...fields, ...number }), "calls", `[${calls}]`);
   }
@@ -122,12 +127,16 @@ export class Batch<Call extends BatchedCall> {
 
     const mayRetry = (answer: CallAnswer): boolean => {
       const code = attemptCodeOf(answer);
-      return reply.mayRetry || OUTAGE_CODES.includes(code) || (code === "overloaded" && numbers !== undefined);
+      const hasEffects = numbers !== undefined || kind === "keyed";
+      return reply.mayRetry || OUTAGE_CODES.includes(code) || (code === "overloaded" && hasEffects);
     };
     const failure = answers.find(mayRetry)?.error;
     for (const [index, answer] of answers.entries()) {
       const { error, position } = answer;
-      if (kind !== "execute" && kind !== "query") session.observe(reply.history, position);
+      const call = this.calls[index] as Call;
+      if (kind !== "execute" && kind !== "keyed" && kind !== "query") session.observe(reply.history, position);
+      if (kind === "keyed" && (provesNoEffect(answer) || KEYED_REFUSAL_CODES.includes(attemptCodeOf(answer))))
+        call.keyedArrivals--;
       // The reads before this one have filled the reply.
       if (error?.code === "too-large" && reply.answers && index > 0 && !numbers) continue;
       // Only the first copy of a command gets its result, so one that may have run is not resent.
@@ -136,8 +145,8 @@ export class Batch<Call extends BatchedCall> {
       const isResent = kind === "write" ? failure !== undefined : mayRetry(answer) && !isLost;
       if (!isFinal(answer) && isResent) continue;
       const isCertain = isFinal(answer) || error?.outcome === "applied" || (isOnly && provesNoEffect(answer));
-      const isUnknown = numbers !== undefined && !isCertain;
-      settle(this.calls[index] as Call, isUnknown ? { error: withUnknownOutcome(error as Failure) } : answer);
+      const isUnknown = kind === "keyed" ? call.keyedArrivals > 0 && !isFinal(answer) : numbers && !isCertain;
+      settle(call, isUnknown ? { error: withUnknownOutcome(error as Failure) } : answer);
     }
     if (this.arrivals) {
       if (hasFinal && !failure) numbers?.confirm(this.sent.wallMs);

@@ -80,9 +80,9 @@ export class ClientConnection {
     }
     const key = kind + (options.waitMs ?? group);
     let sender = this.#senders.get(key);
-    // Reads and waits share a request only with those of the same tick, so they never queue behind a slow one.
-    const isReadOrWait = kind === "read" || kind === "query" || Boolean(options.waitMs);
-    if (!sender || kind === "take" || (sender.hasStarted && isReadOrWait)) {
+    // Calls that keep no order share a request only with those of the same tick, so they never queue behind a slow one.
+    const isUnordered = kind === "read" || kind === "query" || kind === "keyed" || Boolean(options.waitMs);
+    if (!sender || kind === "take" || (sender.hasStarted && isUnordered)) {
       sender = new CallSender(this, kind);
       this.#senders.set(key, sender);
     }

@@ -26,9 +26,10 @@ const TIMED_OUT = noReply("timed out", { mayHaveArrived: true, provesNoEffect: f
 /**
  * - `write`: numbered, and resent unchanged, so it applies once
  * - `execute`: numbered, so it runs at most once, and not resent after a lost reply
+ * - `keyed`: an `execute` with an idempotency key, which is not numbered, and is resent in any request
  * - `read`, `query`, `renew` and `take`: safe to repeat
  */
-export type CallKind = "write" | "execute" | "read" | "query" | "renew" | "take";
+export type CallKind = "write" | "execute" | "keyed" | "read" | "query" | "renew" | "take";
 
 export type SendOptions = Deadline &
   Options<{
@@ -69,6 +70,7 @@ interface Call {
   readonly resolve: (answered: Answered) => void;
   readonly reject: (error: unknown) => void;
   isSettled: boolean;
+  keyedArrivals: number;
   /** The last request that has included this call. */
   batch?: Batch<Call>;
   wake?: () => void;
@@ -119,7 +121,7 @@ export class CallSender {
     const startMs = nowMs(env);
     const deadlineMs = startMs + (options.timeoutMs ?? timeoutMs);
     return new Promise((resolve, reject) => {
-      const call: Call = { text, options, deadlineMs, resolve, reject, isSettled: false };
+      const call: Call = { text, options, deadlineMs, resolve, reject, isSettled: false, keyedArrivals: 0 };
       this.#calls.add(call);
       this.#connection.count(1);
       options.later
@@ -182,7 +184,7 @@ export class CallSender {
   #giveUp(call: Call, cause?: unknown): void {
     const last = this.#lastFailure ?? (TIMED_OUT.error as Failure);
     const failure = { ...last, code: "group-offline", outcome: "not-applied" } as const;
-    if (this.#numbers && call.batch?.arrivals) {
+    if (call.keyedArrivals || (this.#numbers && call.batch?.arrivals)) {
       this.#settle(call, { error: withUnknownOutcome({ ...failure, cause: cause ?? last.cause }) });
     } else {
       call.text = NO_CALL;

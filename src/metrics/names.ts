@@ -180,6 +180,16 @@ export const METRICS = {
     "group",
     "The `maxOutboxBytes` at which the commands that emit to a queue fail.",
   ),
+  groupKeys: gauge(
+    "group_idempotency_bytes",
+    "group",
+    "Memory of a state machine's unexpired idempotency keys and their results.",
+  ),
+  groupKeysMax: gauge(
+    "group_idempotency_max_bytes",
+    "group",
+    "The `idempotency.maxBytes` at which calls with a new key fail.",
+  ),
   groupTimers: gauge("group_timers", "group", "Timers that a state machine has set, and that have not fired yet."),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
   groupBackup: gauge(

@@ -136,3 +136,14 @@ export function checkNotPromise(option: string, result: unknown, name?: string):
     "must be synchronous, but returned a promise: do asynchronous work before the call, and pass the result as input",
   );
 }
+
+/**
+ * For the option of `execute` if it is present. A missing header must not turn into a call that is unsafe to repeat.
+ *
+ * @throws `bad-option`
+ */
+export function checkIdempotencyKey(key: unknown): string {
+  if (typeof key === "string" && key !== "") return key;
+  const got = key === "" ? "an empty one" : kindOf(key);
+  throw badOption("idempotencyKey", `must be a string that is not empty, got ${got}: pass a key, or omit the option`);
+}

@@ -34,6 +34,7 @@ const LIMITS_REACHED: readonly ProblemCode[] = [
   "queue-full",
   "failed-jobs",
   "outbox-backlog",
+  "keys-full",
 ];
 
 const DELAYED =

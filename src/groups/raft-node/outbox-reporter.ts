@@ -4,6 +4,7 @@ import type { MemberContext } from "../context/member-context.ts";
 import type { MachineOutbox } from "../machine/outbox.ts";
 import type { QueueMessages } from "../machine/outbox-codec.ts";
 import type { Replica } from "../replica/replica.ts";
+import { reportKeys } from "./keys-reporter.ts";
 
 /** A backlog is reported once a message has waited this long, or it has reached this share of its limit. */
 const BACKLOG = { afterMs: 60_000, share: 1 / 4 } as const;
@@ -15,13 +16,15 @@ export interface OutboxReporterOptions {
   readonly replica: Replica;
   readonly bytesMax: number;
   readonly hasLeader: () => boolean;
+  /** The group's time, which advances between commands too. */
+  readonly timeMs: () => number;
   /** The highest index in this member's stored log and in the logs of the connected members. */
   readonly lastKnown: () => Index;
 }
 
 /**
- * Reports messages that are not being delivered, and calls of `emit` and `setTimer` that did nothing. Only a state
- * machine with an outbox has one.
+ * Reports messages that are not being delivered, calls of `emit` and `setTimer` that did nothing, and idempotency keys
+ * that approach their limit. Only a state machine with an outbox has one.
  */
 export class OutboxReporter {
   readonly #options: OutboxReporterOptions;
@@ -40,11 +43,12 @@ export class OutboxReporter {
   }
 
   tick(): void {
-    const { context, replica, bytesMax, hasLeader } = this.#options;
+    const { context, replica, bytesMax, hasLeader, timeMs } = this.#options;
     const replayEnd = this.#replayEnd ?? Number.POSITIVE_INFINITY;
     // An outdated outbox says nothing about the deliveries.
     if (replica.index < replayEnd || replica.failure !== undefined || !hasLeader()) return this.#watched.clear();
     const outbox = replica.machine.outbox as MachineOutbox;
+    if (outbox.keys !== undefined) reportKeys(context, outbox.keys.bytesAt(timeMs()));
     if (outbox.skippedTimerIndex > replayEnd)
       this.#warnOfSkipped("`setTimer` set no timer, because the `version` that added `onTimer`");
     for (const backlog of outbox.backlogs) {
@@ -66,6 +70,7 @@ export class OutboxReporter {
   stop(): void {
     const { problems, runtime } = this.#options.context;
     for (const queue of runtime.emits?.queues ?? []) problems.withdraw("outbox-backlog", queue);
+    problems.withdraw("keys-full", "");
   }
 
   /**

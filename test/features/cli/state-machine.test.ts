@@ -12,6 +12,7 @@ import { post, TOKEN } from "./serve-kit.ts";
 
 const READER = "reader";
 const Till = defineMachine("till", {
+  idempotency: { keepMs: 3_600_000 },
   state: () => ({ cents: 0 }),
   commands: {
     add: (till, cents: number) => (till.cents += cents),
@@ -79,6 +80,15 @@ describe("`mosaik query` and `mosaik execute`", () => {
     equal((await run("execute", '\ufeff{"add": 2}\r\n')).stdout, "7\n");
     equal((await run("query", '"cents"')).stdout, "7\n");
     match((await run("query", "cents", "--json")).stdout, /^\{"version":1,"position":\d+,"result":7\}\n$/);
+  });
+
+  it("run a command once for each `--idempotency-key`", async () => {
+    const before = await cents();
+    const add = (input: string, key: string) => run("execute", "add", input, "--idempotency-key", key);
+    for (const _ of [1, 2]) equal((await add("5", "a")).stdout, `${before + 5}\n`);
+    const [reused, empty] = [await add("6", "a"), await add("5", "")];
+    match(reused.stderr, /was used for a different command/);
+    deepEqual([reused.exitCode, empty.exitCode, await cents()], [1, 2, before + 5]);
   });
 
   it("keep types with `--typed`, and treat tags as data without it", async () => {

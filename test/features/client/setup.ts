@@ -1,5 +1,6 @@
 import type { Client, ClientOptions } from "../../../src/client/index.ts";
 import {
+  type AnyMachine,
   type CollectionGroup,
   defineCell,
   defineList,
@@ -9,6 +10,7 @@ import {
   definePriorityQueue,
   defineQueue,
   defineSet,
+  type Group,
 } from "../../../src/index.ts";
 import { simulatedGateway } from "../../support/gateway.ts";
 import { Counter, type Nodes, scenario } from "../../support/groups/nodes.ts";
@@ -83,12 +85,12 @@ export class Shop {
     await this.replaceGateway();
   }
 
-  async replaceGateway(): Promise<void> {
+  async replaceGateway(...more: Group<AnyMachine>[]): Promise<void> {
     await this.#gateway?.close();
     const counter = this.nodes
       .network(`member-${this.#starts}`)
       .groups.join("counter", { machine: Counter, expect: 1 });
-    this.#gateway = simulatedGateway({ group: this.group, collections, machines: [counter], token });
+    this.#gateway = simulatedGateway({ group: this.group, collections, machines: [counter, ...more], token });
   }
 
   connect(options: Partial<ClientOptions> = {}, urls = "http://127.0.0.1/a http://127.0.0.1/b"): Client {
