@@ -147,7 +147,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     onFailure,
   });
-  const discovery = new PublicDiscovery({ env: options.env, local, driver, directory, logger: options.logger });
+  const discovery = new PublicDiscovery({ env: options.env, local, driver, directory });
   return {
     start: () => start(driver, roundTrips, options),
     directory,

@@ -3,12 +3,11 @@ import {
   badOption,
   bindContext,
   bindMethods,
-  checkOptions,
+  checkOptionsIfAny,
   DEADLINE,
   type Deadline,
   type Env,
   LIMITS,
-  type Logger,
   limitWait,
   mosaikError,
   type OneOrMore,
@@ -108,12 +107,10 @@ export class PublicDiscovery implements Discovery {
   readonly #local: LocalEntry;
   readonly #driver: DiscoveryDriver;
   readonly #directory: Directory;
-  readonly #logger: Logger;
   readonly #subscriptions = new Set<SubscriptionQueue<PeerEvent>>();
 
-  constructor(init: { env: Env; local: LocalEntry; driver: DiscoveryDriver; directory: Directory; logger: Logger }) {
+  constructor(init: { env: Env; local: LocalEntry; driver: DiscoveryDriver; directory: Directory }) {
     this.#env = init.env;
-    this.#logger = init.logger;
     this.#local = init.local;
     this.#driver = init.driver;
     this.#directory = init.directory;
@@ -129,12 +126,12 @@ export class PublicDiscovery implements Discovery {
   }
 
   peers(rule: PeerRule = {}): Peer[] {
-    checkPeerRule(rule, [], { method: "discovery.peers", logger: this.#logger });
+    checkPeerRule(rule, []);
     return this.#matchingPeers(rule);
   }
 
   events(options: PeerRule & Wait = {}): Subscription<PeerEvent> {
-    checkPeerRule(options, ["signal"], { method: "discovery.events", logger: this.#logger });
+    checkPeerRule(options, ["signal"]);
     const fitting = new Map(this.#matchingPeers(options).map((peer) => [peer.id, peer]));
     const release = this.#startMeasuringRoundTrips(options);
     const eventOf = bindContext((change: DirectoryChange) => this.#peerEventOf(change, fitting, options));
@@ -164,7 +161,7 @@ export class PublicDiscovery implements Discovery {
 
   advertise(change: Advertisement): void {
     this.#requireOpen();
-    checkAdvertisement(change, this.#logger);
+    checkAdvertisement(change);
     const { entry } = this.#local;
     const removed = new Set(checkTags(change.removeTags, "removeTags"));
     const added = checkTags(change.addTags, "addTags");
@@ -182,13 +179,12 @@ export class PublicDiscovery implements Discovery {
 
   async #dialAddresses(addresses: OneOrMore<string>, options: Deadline): Promise<void> {
     this.#requireOpen();
-    const policy = { method: "discovery.dial", logger: this.#logger };
-    checkOptions(options, DEADLINE, policy);
+    checkOptionsIfAny(options, DEADLINE);
     const targets = parseAddresses(addresses, "addresses");
     // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had
     // answered.
     if (targets.length === 0 && !Array.isArray(addresses)) throw badOption("addresses", "has no address");
-    await limitWait(this.#env, policy, options, (signal) =>
+    await limitWait(this.#env, { method: "discovery.dial" }, options, (signal) =>
       withAnySignal([signal, this.#driver.signal], (either) => this.#dialAll(targets, { signal }, either)),
     );
   }
@@ -232,9 +228,8 @@ export class PublicDiscovery implements Discovery {
   }
 
   async #find(rule: PeerCount & Deadline): Promise<Peer[]> {
-    const policy = { method: "discovery.when.found", logger: this.#logger };
-    checkPeerRule(rule, [...DEADLINE, "minimumOf"], policy);
-    return limitWait(this.#env, policy, rule, (signal) => this.#waitForPeers(rule, signal));
+    checkPeerRule(rule, [...DEADLINE, "minimumOf"]);
+    return limitWait(this.#env, { method: "discovery.when.found" }, rule, (signal) => this.#waitForPeers(rule, signal));
   }
 
   #waitForPeers(rule: PeerCount, signal: AbortSignal | undefined): Promise<Peer[]> {

@@ -1,6 +1,6 @@
 import type { Env } from "./env.ts";
 import type { MosaikError } from "./errors.ts";
-import { checkOptions, DEADLINE, isSignal, type LogUnknown } from "./options/call-options.ts";
+import { checkOptionsIfAny, DEADLINE, isSignal } from "./options/call-options.ts";
 import type { Deadline, Handle } from "./public-types.ts";
 import { onceAborted, orAborted } from "./waits/abort.ts";
 import { allowUnhandled } from "./waits/allow-unhandled.ts";
@@ -20,15 +20,12 @@ export function closeTimeoutOf(timeoutMs: number | undefined): number | undefine
 export class Closer {
   readonly closed: Handle["closed"];
   readonly #timers: Pick<Env, "after">;
-  readonly #policy: LogUnknown;
   readonly #giveUp = new AbortController();
   readonly #end = deferred<MosaikError | undefined>();
   #closing: Promise<void> | undefined;
 
-  /** @param policy - for the options of `close` */
-  constructor(timers: Pick<Env, "after">, policy: LogUnknown) {
+  constructor(timers: Pick<Env, "after">) {
     this.#timers = timers;
-    this.#policy = policy;
     this.closed = this.#end.promise;
   }
 
@@ -85,7 +82,7 @@ export class Closer {
 
   async #wait(options: Deadline | undefined, closing: Promise<void>): Promise<void> {
     try {
-      checkOptions(options, DEADLINE, this.#policy);
+      checkOptionsIfAny(options, DEADLINE);
       this.#giveUpAfter(options?.timeoutMs, closing);
     } catch (mistake) {
       // Invalid options must not leave the handle open, so they are reported after it has closed.
@@ -96,7 +93,7 @@ export class Closer {
   }
 
   #giveUpAfter(timeoutMs: number | undefined, closing: Promise<void>): void {
-    const limited = limitWait(this.#timers, this.#policy, { timeoutMs: closeTimeoutOf(timeoutMs) }, (signal) => {
+    const limited = limitWait(this.#timers, { method: "close" }, { timeoutMs: closeTimeoutOf(timeoutMs) }, (signal) => {
       onceAborted(signal, (reason) => this.#giveUp.abort(reason));
       return closing;
     });

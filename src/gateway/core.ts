@@ -85,7 +85,7 @@ export class GatewayCore {
     this.env = env;
     this.#logger = logger;
     this.#warnings = new Throttle(env.clock, LOG_EVERY_MS);
-    this.#closer = new Closer(env, { method: "gateway.close", logger });
+    this.#closer = new Closer(env);
     this.#closer.follow((group ?? (database as SqlEndpoint)).closed, (cause) =>
       this.#closer.start(() => this.#drain(), cause as MosaikError | undefined),
     );

@@ -44,7 +44,7 @@ export async function closeServer(
       `\`closeServer\` expects a server of \`node:http\`, \`node:https\` or \`node:http2\`: ${fix}`,
     );
   }
-  checkOptions(options, ["timeoutMs"], { elsewhere: {} });
+  checkOptions(options, ["timeoutMs"]);
   const timeoutMs = checkTimeout(closeTimeoutOf(options.timeoutMs) ?? TIMEOUT_MS);
   const env = realEnv();
   const endUs = env.clock.monotonicUs() + timeoutMs * 1_000;

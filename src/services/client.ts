@@ -4,7 +4,7 @@ import {
   badOption,
   bindMethods,
   Closer,
-  checkOptions,
+  checkOptionsIfAny,
   checkTimeout,
   checkWait,
   DEADLINE,
@@ -12,14 +12,12 @@ import {
   isClosedOrAborted,
   kindOf,
   LIMITS,
-  type Logger,
   limitWait,
   MosaikError,
   mosaikError,
   requireCalls,
   Scope,
   showAs,
-  silentLogger,
   whenAborted,
 } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
@@ -84,29 +82,26 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       measure: () => this.#dispatcher.links.measure(),
     });
     onChange();
-    const { env, logger } = context;
+    const { env } = context;
     const { subscribed, online: meetsOnlineWhen, offline } = this.#onlineState.when;
     const online = async (rule: PeerCount & Deadline): Promise<void> => {
       if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
-      // Nothing is logged, because `subscribed` rejects unknown fields.
-      const policy = { method: "client.when.online", logger: silentLogger };
-      checkOptions(rule, [...DEADLINE, ...COUNT_FIELDS], policy);
+      checkOptionsIfAny(rule, [...DEADLINE, ...COUNT_FIELDS]);
       const { signal: _signal, timeoutMs: _timeoutMs, ...count } = rule;
       const hasRule = Object.values(count).some((value) => value !== undefined);
-      await limitWait(env, policy, rule, (signal) =>
+      await limitWait(env, { method: "client.when.online" }, rule, (signal) =>
         hasRule ? subscribed({ ...count, signal }) : meetsOnlineWhen({ signal }),
       );
     };
     const untilOffline = async (wait: Deadline): Promise<void> => {
-      const policy = { method: "client.when.offline", logger };
-      checkWait(wait, policy);
-      await limitWait(env, policy, wait, (signal) => offline({ signal }));
+      checkWait(wait);
+      await limitWait(env, { method: "client.when.offline" }, wait, (signal) => offline({ signal }));
     };
     this.when = requireCalls({
       online: (rule: PeerCount & Deadline = {}) => allowUnhandled(online(rule), rule?.signal),
       offline: (wait: Deadline = {}) => allowUnhandled(untilOffline(wait), wait?.signal),
     });
-    this.#closer = new Closer(env, { method: "client.close", logger });
+    this.#closer = new Closer(env);
     this.closed = this.#closer.closed;
     bindMethods(this);
     showAs(this, () => LocalClient.inspect(this));
@@ -208,7 +203,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     end: OutgoingCall["end"],
     span: Span<CallTrace> | undefined,
   ): OutgoingCall {
-    if (options !== undefined) checkCall(options, this.#context.logger);
+    if (options !== undefined) checkCall(options);
     const timeoutMs = options?.timeoutMs === undefined ? this.#timeoutMs : checkTimeout(options.timeoutMs);
     const { service } = this.#context;
     const { open, openBytes } = this.#dispatcher;
@@ -263,9 +258,9 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
 }
 
 /** @throws `bad-option` */
-function checkCall(options: NonNullable<CallOptions>, logger: Logger): void {
+function checkCall(options: NonNullable<CallOptions>): void {
   if (typeof options === "number") throw badOption("options", `must be an object: \`{ timeoutMs: ${options} }\``);
-  checkOptions(options, CALL_OPTIONS, { method: "client.call", logger });
+  checkOptionsIfAny(options, CALL_OPTIONS);
   const to: unknown = options?.to;
   if (to === undefined || (typeof to === "string" && /^[0-9a-f]{64}$/.test(to))) return;
   throw badOption("to", `must be a peer id, such as \`client.servers[0].id\`, got ${kindOf(to)}`);

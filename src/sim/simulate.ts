@@ -161,6 +161,7 @@ const BYTES_PER_MBIT = 125_000;
  * violated invariant
  */
 export async function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
+  checkFields(options, "options", ["seeds", "seed", "faults", "traceEvents"]);
   const { seeds = SEEDS, seed = 1, faults = {}, traceEvents } = options;
   if (!Number.isSafeInteger(seeds) || seeds < 1)
     throw badOption("seeds", `must be a positive integer, got ${String(seeds)}`);
@@ -324,6 +325,7 @@ export class Director implements Sim {
   }
 
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: Options<{ oneWay: boolean }> = {}): void {
+    checkFields(options, "options", ["oneWay"]);
     const [senders, receivers] = [from, to].map(
       (side) => new Set(this.#nodesOf(side).map(({ address }) => address)),
     ) as [Set<string>, Set<string>];
@@ -370,8 +372,9 @@ export class Director implements Sim {
     return this.simulation.random.uint32() / 0x1_0000_0000;
   }
 
-  until(condition: () => boolean | Promise<boolean>, { withinMs }: { readonly withinMs: number }): Promise<void> {
-    return this.simulation.until(condition, withinMs);
+  until(condition: () => boolean | Promise<boolean>, options: { readonly withinMs: number }): Promise<void> {
+    checkFields(options, "options", ["withinMs"]);
+    return this.simulation.until(condition, options.withinMs);
   }
 
   nodeOf(node: SimNode): SimulatedNode {

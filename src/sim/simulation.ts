@@ -1,5 +1,6 @@
 import type { Ticket } from "../discovery/index.ts";
 import {
+  checkFields,
   type Env,
   type Logger,
   MosaikError,
@@ -585,6 +586,7 @@ export class SimulatedNode {
    * Starts the node again. With a new disk it is a different peer, unless it has its key from elsewhere (`keepKey`).
    */
   async restart(options: RestartOptions = {}): Promise<void> {
+    checkFields(options, "options", ["keepDisk", "keepKey", "discard"]);
     const { keepDisk = true, keepKey = keepDisk, discard } = options;
     if (this.#network !== undefined) this.crash();
     if (!keepDisk) {

@@ -10,8 +10,6 @@ import {
   type Deadline,
   type Env,
   fieldsOf,
-  type Logger,
-  type LogUnknown,
   limitWait,
   type MosaikError,
   mosaikError,
@@ -19,7 +17,6 @@ import {
   orAborted,
   recordSideEffect,
   requireCalls,
-  silentLogger,
   type Wait,
   whenAborted,
 } from "../env/index.ts";
@@ -33,7 +30,7 @@ import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.t
 const COUNT = [...DEADLINE, ...COUNT_FIELDS];
 const SEND = { method: "producer.send", outcome: "not-applied" } as const;
 
-type Host = Readonly<{ env: Env; logger: Logger }>;
+type Host = Readonly<{ env: Env }>;
 
 /** The producer or consumer behind a handle. It ends automatically when its network closes. */
 interface HandleOwner {
@@ -51,12 +48,12 @@ abstract class HandleBase {
   protected readonly waits = new OpenWaits();
   protected readonly env: Env;
   readonly #onlineState: OnlineState;
-  readonly #policyOf: (method: string) => LogUnknown;
+  readonly #role: string;
   readonly #closer: Closer;
 
-  constructor(whole: HandleOwner, role: "producer" | "consumer", { env, logger }: Host) {
+  constructor(whole: HandleOwner, role: "producer" | "consumer", { env }: Host) {
     this.env = env;
-    this.#policyOf = (method) => ({ method: `${role}.${method}`, logger });
+    this.#role = role;
     this.#onlineState = whole.onlineState;
     const { when } = whole.onlineState;
     this.when = requireCalls({
@@ -77,7 +74,7 @@ abstract class HandleBase {
           COUNT,
         ),
     });
-    this.#closer = new Closer(env, this.#policyOf("close"));
+    this.#closer = new Closer(env);
     this.closed = this.#closer.closed;
     this.#closer.follow(whole.closed, (cause) => {
       this.#closer.onEnded(cause);
@@ -114,23 +111,18 @@ abstract class HandleBase {
     known?: readonly string[],
   ): Promise<T> {
     const run = async (): Promise<T> => {
-      this.checkOptions(method, options, known);
-      return limitWait(this.env, this.#policyOf(method), options, work);
+      this.checkOptions(options, known);
+      return limitWait(this.env, { method: `${this.#role}.${method}` }, options, work);
     };
     return allowUnhandled(run(), options?.signal);
   }
 
   /** @throws `bad-option` */
-  protected checkOptions(method: string, options: Deadline | undefined, known: readonly string[] = DEADLINE): void {
+  protected checkOptions(options: Deadline | undefined, known: readonly string[] = DEADLINE): void {
     if (options === undefined) return;
     if (Object(options) !== options)
       throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
-    // `OnlineState` rejects the unknown fields of a count, so they must not be logged as ignored.
-    checkOptions(
-      options as unknown,
-      known,
-      known === COUNT ? { method, logger: silentLogger } : this.#policyOf(method),
-    );
+    checkOptions(options as unknown, known);
     if (known === DEADLINE && options.timeoutMs !== undefined) checkTimeout(options.timeoutMs);
   }
 
@@ -184,7 +176,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void> {
     recordSideEffect(this.#node.name);
     const run = async (): Promise<void> => {
-      this.checkOptions("sendMany", options);
+      this.checkOptions(options);
       const limits = { ...options };
       return sendTracer.isActive ? this.#traceSendMany(values, limits) : this.#sendMany(values, limits);
     };
@@ -218,7 +210,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
 
   #sendOne(value: In, options: Deadline | undefined, span?: Span<SendTrace>): Promise<void> {
     try {
-      this.checkOptions("send", options);
+      this.checkOptions(options);
       const waiting = this.#queueOrWait(value, options, this.#functions.keep, span);
       if (waiting !== undefined) {
         if (span !== undefined) waiting.then(span.succeed, span.fail);
@@ -332,7 +324,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   }
 
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {
-    this.checkOptions("messages", options, fieldsOf<typeof options>()(["signal", "keepOpen"]));
+    this.checkOptions(options, fieldsOf<typeof options>()(["signal", "keepOpen"]));
     const { signal, keepOpen = false } = options;
     return { [Symbol.asyncIterator]: () => this.#makeIterator((message) => message as Message<Out>, signal, keepOpen) };
   }

@@ -32,7 +32,6 @@ type Given = SubscribeOptions & { readonly lossNotices?: boolean | undefined };
 
 const QUEUED_MAX = 1_000_000;
 const PUBLISH = { method: "topic.publish", outcome: "not-applied" } as const;
-const STRICT = { elsewhere: {} };
 /** The usual channel, which is valid without the cost of `checkName`. */
 const PLAIN_CHANNEL = new RegExp(`^[ -~]{1,${LIMITS.topicChannelBytesMax}}$`);
 
@@ -57,7 +56,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
     this.#env = env;
     this.#logger = logger;
     this.#release = release;
-    this.#closer = new Closer(env, { method: "topic.close", logger });
+    this.#closer = new Closer(env);
     this.closed = this.#closer.closed;
     bindMethods(this);
     showAs(this, () => topic.inspect());
@@ -74,7 +73,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
       if (typeof channel !== "string")
         throw badOption("channel", `must be a string, got ${kindOf(channel)}: write \`publish(channel, value)\``);
       checkChannel("channel", channel);
-      if (options !== undefined) checkOptions(options, DEADLINE, STRICT);
+      if (options !== undefined) checkOptions(options, DEADLINE);
       this.#assertUsable(options?.signal);
       recordSideEffect(channel);
       const waiting =
@@ -100,7 +99,7 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
 
   async #subscribe(channel: unknown, options: Given = {}): Promise<LocalSubscription> {
     const selector = selectorOf(channel);
-    checkOptions(options, [...DEADLINE, "maxQueued", "lossNotices"], STRICT);
+    checkOptions(options, [...DEADLINE, "maxQueued", "lossNotices"]);
     const { signal, timeoutMs, lossNotices = false } = options;
     checkBoolean("lossNotices", lossNotices);
     const maxQueued = checkCount("maxQueued", options.maxQueued, LIMITS.streamQueuedMax, QUEUED_MAX);

@@ -83,11 +83,10 @@ export abstract class QueueTask implements HostedTask {
   open(): Handle {
     this.host.add(this, true);
     const close = async (options: Deadline = {}): Promise<void> => {
-      const policy = { method: `${this.role}.close`, logger: this.host.options.logger };
-      checkWait(options, policy);
+      checkWait(options);
       this.host.forgetFailure(this);
       const limits = { signal: options?.signal, timeoutMs: closeTimeoutOf(options?.timeoutMs) };
-      await limitWait(this.host.options.env, policy, limits, (signal) => this.drain(signal));
+      await limitWait(this.host.options.env, { method: `${this.role}.close` }, limits, (signal) => this.drain(signal));
     };
     const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };
     showAs(handle, () => ({ [this.role]: this.queue, isClosed: this.#isEnded }));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entryOf, identityOf } from "../../../test/features/discovery/fixtures.ts";
-import { LIMITS, MosaikError, silentLogger } from "../../env/index.ts";
+import { LIMITS, MosaikError } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";
 import { fits, makePeer } from "./peer-snapshot.ts";
@@ -69,19 +69,18 @@ test("a mistyped rule that would match every peer is rejected, and the error sho
     [AbortSignal.abort(), /write `\{ signal \}`/],
   ];
   for (const [rule, message] of rows)
-    assert.throws(() => checkPeerRule(rule as never, more, { method: "peers", logger: silentLogger }), {
+    assert.throws(() => checkPeerRule(rule as never, more), {
       code: "bad-option",
       message,
     });
-  for (const rule of [undefined, {}, { tags: "eu", minimumOf: 2, other: 1 }])
-    checkPeerRule(rule as never, more, { method: "peers", logger: silentLogger });
+  for (const rule of [undefined, {}, { tags: "eu", minimumOf: 2 }]) checkPeerRule(rule as never, more);
 });
 
-test("an advertisement that would change nothing is refused", () => {
-  for (const change of ["eu", undefined, { tag: "eu" }, { tags: ["eu"] }]) {
-    assert.throws(() => checkAdvertisement(change as never, silentLogger), { code: "bad-option" });
+test("an advertisement with an unknown field is rejected", () => {
+  for (const change of ["eu", undefined, { tag: "eu" }, { tags: ["eu"] }, { addTags: "eu", other: 1 }]) {
+    assert.throws(() => checkAdvertisement(change as never), { code: "bad-option" });
   }
-  checkAdvertisement({ addTags: "eu", other: 1 } as never, silentLogger);
+  checkAdvertisement({ addTags: "eu" });
 });
 
 test("a peer is an immutable snapshot", () => {

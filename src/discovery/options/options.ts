@@ -1,15 +1,11 @@
 import {
   badOption,
   checkFields,
-  checkOptions,
-  checkSpelling,
+  checkOptionsIfAny,
   type FieldNames,
   fieldsOf,
   kindOf,
   LIMITS,
-  type Logger,
-  type LogUnknown,
-  logUnknownOptions,
   type OneOrMore,
 } from "../../env/index.ts";
 import { type Address, type PeerAddress, parseAddress, parsePeerAddress } from "../../transport/index.ts";
@@ -75,14 +71,13 @@ export function checkAttributes(value: unknown, option = "attributes"): Readonly
 export function checkPeerRule<Rule extends PeerRule, const Names extends readonly string[]>(
   rule: Rule,
   more: FieldNames<Omit<Rule, keyof PeerRule>, Names>,
-  policy: LogUnknown,
 ): void {
   if (typeof rule === "function") throw badOption("rule", "must be an object; pass a function as `{ where }`");
   if (typeof rule === "string") throw badOption("rule", "must be an object: write `{ tags: ... }`");
   if (typeof rule === "number" && more.includes("minimumOf")) {
     throw badOption("rule", `must be an object: write \`{ minimumOf: ${rule} }\``);
   }
-  checkOptions(rule as unknown, [...fieldsOf<PeerRule>()(["tags", "maxRttMs", "where"]), ...more], policy);
+  checkOptionsIfAny(rule as unknown, [...fieldsOf<PeerRule>()(["tags", "maxRttMs", "where"]), ...more]);
   const minimumOf: unknown = typeof rule === "object" && rule !== null ? Reflect.get(rule, "minimumOf") : undefined;
   if (minimumOf === undefined || Number(minimumOf) >= 0) return;
   throw badOption("minimumOf", `must be a number of peers, got ${kindOf(minimumOf)}`);
@@ -101,12 +96,8 @@ export interface Advertisement {
  *
  * @throws `bad-option`
  */
-export function checkAdvertisement(change: Advertisement, logger: Logger): void {
-  const known = ["addTags", "removeTags", "attributes"] as const;
-  checkSpelling(change, "change", known);
-  // An object whose fields are all unknown would change nothing, so it is rejected.
-  if (!known.some((field) => Object.keys(change).includes(field))) checkFields(change, "change", known);
-  logUnknownOptions(change, known, { method: "discovery.advertise", logger });
+export function checkAdvertisement(change: Advertisement): void {
+  checkFields(change, "change", ["addTags", "removeTags", "attributes"]);
 }
 
 /** Returns the addresses of other nodes, for example from a cloud, a registry or a database. */

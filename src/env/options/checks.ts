@@ -33,25 +33,6 @@ export function checkFields<Options, const Names extends readonly string[]>(
   }
 }
 
-/**
- * Like `checkFields`, for options that released versions never checked. Applications pass one object to several calls,
- * so only fields that look like a misspelling of a known one are rejected.
- */
-export function checkSpelling<Options, const Names extends readonly string[]>(
-  value: Options,
-  option: string,
-  known: FieldNames<Options, Names>,
-): void {
-  if (typeof value !== "object" || value === null) throw badOption(option, `must be an object, got ${kindOf(value)}`);
-  for (const field of Object.keys(value)) {
-    if (known.includes(field)) continue;
-    const meant = nearestName(field, known);
-    if (meant !== undefined && !(meant in value)) {
-      throw badOption(`${option}.${field}`, `is unknown; did you mean \`${meant}\`?`);
-    }
-  }
-}
-
 function adviceOn(field: string, known: readonly string[], elsewhere: Readonly<Record<string, string>>): string {
   if (Object.hasOwn(elsewhere, field)) return `${elsewhere[field]}`;
   const meant = nearestName(field, known);

@@ -4,12 +4,9 @@ import {
   checkExpect,
   checkFields,
   checkInteger,
-  checkSpelling,
   expectRule,
   kindOf,
   LIMITS,
-  type Logger,
-  logUnknownOptions,
   nearestName,
   parseNumber,
 } from "../../env/index.ts";
@@ -68,11 +65,10 @@ const RELUCTANT_FACTOR = 3;
  *
  * @throws `bad-option`
  */
-export function checkJoinFields(options: RoleOptions & OpenOptions, logger: Logger): void {
+export function checkJoinFields(options: RoleOptions & OpenOptions): void {
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options;
-  if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
-  logUnknownOptions(tuning, TUNING, { method: "join", logger });
+  if (tuning !== undefined) checkFields(tuning, "tuning", TUNING);
 }
 
 /**

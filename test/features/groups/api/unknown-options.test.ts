@@ -1,63 +1,62 @@
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { equal, rejects } from "node:assert/strict";
+import { test } from "node:test";
 import { defineMap, defineQueue, defineService, defineStream } from "../../../../src/index.ts";
-import { Counter, type Nodes, scenario } from "../../../support/groups/nodes.ts";
+import { simulate } from "../../../../src/sim/index.ts";
+import { localCollections } from "../../../../src/testing/index.ts";
+import { Counter, scenario } from "../../../support/groups/nodes.ts";
 
 /** The compiler accepts this for any options, as it does when an application passes one object to several calls. */
 const ODD = { signal: undefined, colour: "red" } as { readonly signal?: undefined };
 const Stock = defineMap<string, number>("stock");
 
-/** Returns the warnings about ignored options since the last call. */
-function takeWarnings(nodes: Nodes): readonly string[] {
-  const lines = nodes.log
-    .splice(0)
-    .filter(({ level, message }) => level === "warn" && /ignores the option/.test(message));
-  return lines.map(({ fields }) => `${fields["method"]} ${fields["option"]}`);
-}
-
-/** Makes each call twice, and expects one warning that names its method. */
-async function expectOneWarningEach(nodes: Nodes, calls: Readonly<Record<string, () => unknown>>): Promise<void> {
-  for (const [method, call] of Object.entries(calls)) {
-    await call();
-    await call();
-    deepEqual(takeWarnings(nodes), [`${method} colour`]);
-  }
+async function expectEachRejected(calls: Readonly<Record<string, () => unknown>>): Promise<void> {
+  for (const [method, call] of Object.entries(calls))
+    await rejects(async () => call(), { code: "bad-option", message: /`colour` is unknown/ }, method);
 }
 
 scenario(
-  "the methods of a group log an unknown option once, also when they are detached",
+  "the methods of a group reject an unknown option, also when they are detached",
   async (nodes) => {
     const network = await nodes.start("ada");
     const group = network.groups.join("counter", { machine: Counter, expect: 1 });
     const { execute, executeMany, feed, feedMany, query, watch, when, close } = group;
-    await expectOneWarningEach(nodes, {
+    await expectEachRejected({
       "group.when.online": () => when.online(ODD),
       "group.execute": () => execute({ add: 1 }, ODD),
       "group.executeMany": () => executeMany([{ add: 1 }], ODD),
       "group.feed": () => feed({ add: 1 }, ODD),
       "group.feedMany": () => feedMany([{ add: 1 }], ODD),
-      "group.query": async () => equal((await query("value", ODD)).result, 8),
+      "group.query": () => query("value", ODD),
       "group.when.reaches": () => when.reaches(1, ODD),
       "group.watch": () => watch(ODD),
       "group.export": () => group.export(ODD),
-      "group.close": () => close(ODD),
+      "group.whileLeader": () => group.whileLeader(() => {}, ODD),
+      "group.compact": () => group.compact(ODD),
       join: () => network.groups.join("other", { expect: 1, tuning: { colour: "red" } as object }),
     });
+    await rejects(execute({ add: 1 }, { signal: undefined, timeout: 1 } as object), /did you mean `timeoutMs`/);
+    await rejects(execute({ add: 1 }, { colour: undefined } as object), /`colour` is unknown/);
+    const both = { signal: new AbortController().signal, timeoutMs: 1 };
+    await rejects(async () => watch(both), /`timeoutMs` is not supported by this call/);
+    equal((await query("value")).result, 0);
+    await expectEachRejected({ "group.close": () => close(ODD) });
+    equal(await group.closed, undefined);
   },
   [1],
 );
 
 scenario(
-  "streams log an unknown option once",
+  "streams reject an unknown option",
   async (nodes) => {
     const { streams } = await nodes.start("ada");
     const Prices = defineStream<number>("prices");
     const [producer, consumer] = [streams.produce(Prices), streams.consume(Prices)];
-    await rejects(producer.when.subscribed(ODD), { code: "bad-option" });
-    await expectOneWarningEach(nodes, {
+    await expectEachRejected({
+      "producer.when.subscribed": () => producer.when.subscribed(ODD),
       "producer.when.online": () => producer.when.online(ODD),
       "producer.send": () => producer.send(1, ODD),
       "producer.sendMany": () => producer.sendMany([2], ODD),
-      "consumer.receive": async () => equal(await consumer.receive(ODD), 1),
+      "consumer.receive": () => consumer.receive(ODD),
       "consumer.messages": () => consumer.messages(ODD),
       "consumer.close": () => consumer.close(ODD),
       "producer.close": () => producer.close(ODD),
@@ -67,15 +66,15 @@ scenario(
 );
 
 scenario(
-  "services log an unknown option once",
+  "services reject an unknown option",
   async (nodes) => {
     const { services } = await nodes.start("ada");
     const Echo = defineService<number, number>("echo");
     const [server, client] = [services.serve(Echo, (request) => request), services.connect(Echo)];
-    await rejects(client.when.online(ODD), { code: "bad-option" });
-    await expectOneWarningEach(nodes, {
-      "client.call": async () => equal(await client.call(7, ODD), 7),
-      "client.when.offline": () => rejects(client.when.offline({ ...ODD, signal: AbortSignal.abort() })),
+    await expectEachRejected({
+      "client.when.online": () => client.when.online(ODD),
+      "client.call": () => client.call(7, ODD),
+      "client.when.offline": () => client.when.offline(ODD),
       "client.close": () => client.close(ODD),
       "server.close": () => server.close(ODD),
     });
@@ -84,10 +83,10 @@ scenario(
 );
 
 scenario(
-  "the network and its discovery log an unknown option once",
+  "the network and its discovery reject an unknown option",
   async (nodes) => {
     const network = await nodes.start("ada");
-    await expectOneWarningEach(nodes, {
+    await expectEachRejected({
       "network.when.ready": () => network.when.ready(ODD),
       "clock.sleep": () => network.clock.sleep(1, ODD),
       "discovery.peers": () => network.discovery.peers({ colour: "red" } as object),
@@ -102,15 +101,14 @@ scenario(
 );
 
 scenario(
-  "a collection group logs an unknown option, but not the options that its collections pass on",
+  "a collection group rejects an unknown option, and its writes keep theirs",
   async (nodes) => {
     const shop = (await nodes.start("ada")).collections.join("shop", { expect: 1 });
     await shop.when.online();
     const stock = shop.collection(Stock);
     const worker = shop.collection(defineQueue<number>("mail")).work(() => {});
     await stock.set("tea", 1, { ttlMs: 60_000, ifPosition: 0, signal: new AbortController().signal });
-    deepEqual(takeWarnings(nodes), []);
-    await expectOneWarningEach(nodes, {
+    await expectEachRejected({
       "worker.close": () => worker.close(ODD),
       "group.when.matches": () => shop.when.matches(() => true, ODD),
       "group.when.online": () => shop.when.online(ODD),
@@ -119,3 +117,24 @@ scenario(
   },
   [1],
 );
+
+test("the simulator and the stand-in for collections reject an unknown option", async () => {
+  const odd = { colour: "red" } as object;
+  await using local = localCollections();
+  await expectEachRejected({
+    "when.online": () => local.when.online(ODD),
+    whileLeader: () => local.whileLeader(() => {}, ODD),
+    simulate: () => simulate(async () => {}, odd),
+  });
+  await simulate(
+    async (sim) => {
+      const ada = await sim.node("ada");
+      await expectEachRejected({
+        cut: () => sim.cut(ada, [], odd),
+        until: () => sim.until(() => true, { ...odd, withinMs: 1 }),
+        restart: () => ada.restart(odd),
+      });
+    },
+    { seeds: 1 },
+  );
+});
