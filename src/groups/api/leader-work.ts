@@ -12,7 +12,6 @@ import {
   withAnySignal,
 } from "../../env/index.ts";
 import type { MemberOptions } from "../context/member-context.ts";
-import { watchUse } from "./detect-signal-use.ts";
 import type { Group } from "./types.ts";
 
 export type LeaderWork = Parameters<Group["whileLeader"]>[0];
@@ -141,11 +140,9 @@ async function runOnce(
       (cause: unknown) => lost.abort(cause),
     );
   const endListening = whenAborted(signal, (reason) => lost.abort(reason));
-  const wasSignalUsed = watchUse(lost);
   try {
     await work({ term, signal: lost.signal });
-    // Work that never checked the signal finished normally, and must not run twice in one term.
-    return wasSignalUsed() && lost.signal.aborted ? "aborted" : "finished";
+    return lost.signal.aborted ? "aborted" : "finished";
   } catch (error) {
     if (lost.signal.aborted) return "aborted";
     // Stops whatever the work has left running.
