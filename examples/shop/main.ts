@@ -30,7 +30,7 @@ app.get("/status", (_, response) => {
 
 // Rate limits and sessions are shared, so it does not matter which node a client reaches.
 const limit = Number(process.env["SHOP_LIMIT"] ?? 100);
-app.use(rateLimit({ windowMs: 10_000, limit, store: rateLimitStore(group) }));
+app.use(rateLimit({ windowMs: 10_000, limit, store: rateLimitStore(group, { name: "rate-limit" }) }));
 const secret = process.env["SHOP_COOKIE_SECRET"] ?? "only to try it out";
 app.use(session({ store: sessionStore(session.Store, group), secret, resave: false, saveUninitialized: false }));
 

@@ -38,7 +38,10 @@ export async function buildApp(network: Network, shop: Shop, options: AppOptions
 
   // Any visitor can add entries to this group, so it holds no jobs.
   const web = network.collections.join("web", { maxBytes: 16 * 2 ** 20 });
-  await app.register(rateLimit, { store: fastifyRateLimitStore(web), max: options.requestsPerMinute });
+  await app.register(rateLimit, {
+    store: fastifyRateLimitStore(web, { name: "fastify-rate-limit" }),
+    max: options.requestsPerMinute,
+  });
   await app.register(cookie);
   await app.register(session, {
     store: sessionStore(session.MemoryStore, web),

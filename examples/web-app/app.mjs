@@ -42,7 +42,13 @@ const io = new Server(server, {
 });
 
 app.use(handler(network)); // /livez and /readyz
-app.use(rateLimit({ windowMs: 60_000, limit: Number(process.env.RATE_LIMIT ?? 600), store: rateLimitStore(web) }));
+app.use(
+  rateLimit({
+    windowMs: 60_000,
+    limit: Number(process.env.RATE_LIMIT ?? 600),
+    store: rateLimitStore(web, { name: "rate-limit" }),
+  }),
+);
 const secret = process.env.COOKIE_SECRET ?? "only to try it out";
 app.use(session({ store: sessionStore(session.Store, web), secret, resave: false, saveUninitialized: false }));
 

@@ -1,7 +1,6 @@
 import type { CollectionGroup } from "../collections/index.ts";
 import { HitCounters, type HitWindow } from "./hit-counters.ts";
-import { checkStoreOptions, type StoreOptions } from "./store-options.ts";
-import { nameLimit } from "./unnamed-limits.ts";
+import type { StoreOptions } from "./store-options.ts";
 
 type Done = (error: Error | null, result?: { current: number; ttl: number }) => void;
 
@@ -31,30 +30,25 @@ const BACKOFF_MS_MAX = 2 ** 42;
 
 /**
  * Creates a store class for `@fastify/rate-limit`: `app.register(rateLimit, { store, max })`. Counts, `ban`,
- * `continueExceeding` and `exponentialBackoff` work across all nodes. Each registration, and each route with its own
- * limit, is counted separately. Limiters from `createRateLimit` or `rateLimit` share their counts if they have
+ * `continueExceeding` and `exponentialBackoff` work across all nodes. Each route with its own limit is counted
+ * separately. Limiters from `createRateLimit` or `rateLimit` share their counts if they have
  * the same `max` and `timeWindow`.
  *
  * Without a quorum, a request fails after `timeoutMs`, unless the plugin's `skipOnError` lets it through.
  *
- * @param options - `name` defaults to `fastify-rate-limit` for the group's first limit, and to the settings of any other
+ * @param options - `name` identifies the limit on all nodes, so give each registration its own
  * @throws `bad-option`
  */
 export function fastifyRateLimitStore(
   group: CollectionGroup,
-  options: StoreOptions = {},
+  options: StoreOptions & { readonly name: string },
 ): new (
   settings: object,
 ) => FastifyLimitStorage {
-  checkStoreOptions(options, []);
-  const named = options.name === undefined ? undefined : new HitCounters(group, options.name, options);
+  const counters = new HitCounters(group, options);
   return class extends FastifyLimitStore {
-    constructor(settings: Settings = {}) {
-      const { timeWindow, max } = settings;
-      super(
-        named ?? new HitCounters(group, nameLimit(group, "fastify-rate-limit", timeWindow, max), options),
-        settings,
-      );
+    constructor(settings?: Settings) {
+      super(counters, settings);
     }
   };
 }

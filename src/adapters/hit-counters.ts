@@ -1,9 +1,9 @@
 import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
+import { badOption } from "../env/index.ts";
 import { expiringAt } from "./expiry.ts";
 import { PendingWrites } from "./pending-writes.ts";
-import { readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
+import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./store-options.ts";
 import { storedKey } from "./stored-key.ts";
-import { restartLimitNumbers } from "./unnamed-limits.ts";
 
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
@@ -15,7 +15,15 @@ export class HitCounters {
   readonly #options: StoreOptions;
   readonly #counts: ReplicatedMap<string, number>;
 
-  constructor(group: CollectionGroup, name: string, options: StoreOptions) {
+  /** @throws `bad-option` */
+  constructor(group: CollectionGroup, options: StoreOptions = {}) {
+    checkStoreOptions(options, []);
+    const { name } = options;
+    if (name === undefined)
+      throw badOption(
+        "name",
+        'is required, because limits with one name share their counts: pass `{ name: "logins" }`',
+      );
     this.#group = group;
     this.name = name;
     this.#options = { ...options, consistency: options.consistency ?? "weak" };
@@ -29,7 +37,6 @@ export class HitCounters {
 
   /** The window starts with the first hit, and later hits do not extend it. */
   async hit(key: string, windowMs: number): Promise<HitWindow> {
-    restartLimitNumbers(this.#group);
     const endMs = Date.now() + windowMs;
     const sum = await this.#trackWrite([key], () => this.#addHits(key, 1, endMs));
     // The sum is too low while an excess refund is being undone.

@@ -18,7 +18,7 @@ it("sessions and rate limit windows end during an outage", async (t) => {
     const node = await single(folder);
     const store = sessionStore(session.Store, node.group, { ttlMs: LIFE_MS });
     const call = (method: string, ...input: unknown[]) => promisify(Reflect.get(store, method)).call(store, ...input);
-    const limits = rateLimitStore(node.group);
+    const limits = rateLimitStore(node.group, { name: "rate-limit" });
     limits.init({ windowMs: LIFE_MS });
     return { ...node, call, limits };
   };

@@ -1,5 +1,5 @@
 // express-rate-limit over a group of two nodes, with a server on each.
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { type Options, rateLimit } from "express-rate-limit";
@@ -12,7 +12,7 @@ function service({ group }: PairNode, limits: Partial<Options>, options: StoreOp
   const complaints: string[] = [];
   const note = (error: unknown): void => void complaints.push(String(error));
   const common = { windowMs: 60_000, logger: { error: note, warn: note } };
-  app.use(rateLimit({ ...common, limit: 5, store: rateLimitStore(group, options), ...limits }));
+  app.use(rateLimit({ ...common, limit: 5, store: rateLimitStore(group, { ...options, name: "all" }), ...limits }));
   // A second limit for the same client.
   app.use("/twice", rateLimit({ ...common, limit: 2, store: rateLimitStore(group, { name: "twice" }) }));
   app.get("/refused", (_, response) => void response.status(400).end("refused"));
@@ -40,33 +40,26 @@ describe("a rate limit", () => {
     deepEqual([...first.complaints, ...second.complaints], []);
   });
 
-  it("counts limits without names separately, on both nodes, and continues after a hot reload", async () => {
+  it("counts by name, whatever the order in which a node creates its limits", async () => {
     await using pair = await Pair.open();
-    const load = ({ group }: PairNode) => {
+    const load = ({ group }: PairNode, names: readonly string[]) => {
       const app = express();
-      for (const [path, limit] of Object.entries({ api: 100, login: 2, signup: 2 }))
-        app.get(`/${path}`, rateLimit({ windowMs: 900_000, limit, store: rateLimitStore(group) }), (_, to) => to.end());
+      for (const name of names)
+        app.get(`/${name}`, rateLimit({ limit: 2, store: rateLimitStore(group, { name }) }), (_, to) => to.end());
       return pair.serve(app);
     };
-    const [first, second] = [await load(pair.first), await load(pair.second)];
+    const [first, second] = [await load(pair.first, ["login", "signup"]), await load(pair.second, ["signup", "login"])];
     const statuses = [];
-    for (const path of ["api", "api", "api", "login", "signup"]) statuses.push(await statusOf(`${first}/${path}`));
-    for (const path of ["login", "login"]) statuses.push(await statusOf(`${second}/${path}`));
-    const reloaded = await load(pair.first);
-    for (const path of ["login", "signup", "signup"]) statuses.push(await statusOf(`${reloaded}/${path}`));
-    deepEqual(statuses, [200, 200, 200, 200, 200, 200, 429, 429, 200, 429]);
-    const underDefaultName = rateLimitStore(pair.first.group, { name: "rate-limit" });
-    equal((await underDefaultName.get("127.0.0.1"))?.totalHits, 3);
+    for (const url of [`${first}/login`, `${second}/login`, `${second}/signup`, `${second}/login`])
+      statuses.push(await statusOf(url));
+    deepEqual(statuses, [200, 200, 200, 429]);
   });
 
-  it("counts registrations of @fastify/rate-limit without names separately", async () => {
+  it("requires a name", async () => {
     await using node = await single();
-    const Store = fastifyRateLimitStore(node.group);
-    const stores = [Store, Store, fastifyRateLimitStore(node.group)].map((One) => new One({ timeWindow: 6e4, max: 2 }));
-    const hits = [];
-    for (const store of [...stores, ...stores])
-      hits.push(await new Promise((resolve) => store.incr("ada", (_, counted) => resolve(counted?.current), 6e4, 2)));
-    deepEqual(hits, [1, 1, 1, 2, 2, 2]);
+    for (const create of [rateLimitStore, fastifyRateLimitStore])
+      for (const options of [undefined, { timeoutMs: 1_000 }])
+        throws(() => create(node.group, options as never), { code: "bad-option", message: /`name` is required/ });
   });
 
   it("ends its window after the first request, and begins another", async () => {
@@ -81,7 +74,7 @@ describe("a rate limit", () => {
     await using pair = await Pair.open();
     const { app, complaints } = service(pair.first, { skipFailedRequests: true, limit: 3 });
     const url = await pair.serve(app);
-    const store = rateLimitStore(pair.second.group, { consistency: "strong" });
+    const store = rateLimitStore(pair.second.group, { name: "all", consistency: "strong" });
     for (let request = 0; request < 10; request++) {
       equal(await statusOf(`${url}/refused`), 400);
       // The count is taken back after the answer.
@@ -94,7 +87,7 @@ describe("a rate limit", () => {
 
   it("takes nothing back from a window that is over", async () => {
     await using pair = await Pair.open();
-    const store = rateLimitStore(pair.first.group);
+    const store = rateLimitStore(pair.first.group, { name: "rate-limit" });
     await store.decrement("ada");
     equal((await store.increment("ada")).totalHits, 1);
     await store.resetKey("ada");
@@ -103,7 +96,7 @@ describe("a rate limit", () => {
 
   it("accepts keys that are not strings, and a window given as text", async () => {
     await using node = await single();
-    const store = rateLimitStore(node.group);
+    const store = rateLimitStore(node.group, { name: "rate-limit" });
     store.init({ windowMs: "60000" as never });
     for (const key of [undefined, null, Number.NaN, { toString: () => "id" }] as never[]) {
       await Promise.all([store.increment(key), store.increment(key)]);
@@ -117,7 +110,7 @@ describe("a rate limit", () => {
 
   it("uses the right window with @fastify/rate-limit 9, which passes `max` and `ban`", async () => {
     await using node = await single();
-    const store = new (fastifyRateLimitStore(node.group))({
+    const store = new (fastifyRateLimitStore(node.group, { name: "rate-limit" }))({
       timeWindow: 60_000,
       max: () => 5,
       exponentialBackoff: true,

@@ -182,7 +182,7 @@ export function clientsAndAdapters({ network, group, gatewayUrl, signal, own }: 
   const sessions = sessionStore(EventEmitter, group, { timeoutMs: LONG_MS });
   const session = (method: string, ...input: unknown[]) =>
     promisify(Reflect.get(sessions, method)).call(sessions, ...input);
-  const limits = rateLimitStore(group, { timeoutMs: LONG_MS });
+  const limits = rateLimitStore(group, { name: "rate-limit", timeoutMs: LONG_MS });
   limits.init({ windowMs: 100 });
   const keyv = keyvStore(group, { evictAboveBytes: 10_000, timeoutMs: LONG_MS });
   const health = fetchHandler(network, { metrics: true });
@@ -249,7 +249,11 @@ export function secondHandles({ network, group, db }: Service): Operations {
     gateway: () => gateway({ group, collections: [Values], token: TOKEN }).close(),
     libsqlOf: () => selectWith(libsqlOf(db)),
     "health handlers": () => [handler(network), fetchHandler(network)],
-    adapters: () => [sessionStore(EventEmitter, group), rateLimitStore(group), keyvStore(group)],
+    adapters: () => [
+      sessionStore(EventEmitter, group),
+      rateLimitStore(group, { name: "rate-limit" }),
+      keyvStore(group),
+    ],
   };
 }
 

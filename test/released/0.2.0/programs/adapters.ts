@@ -1,4 +1,4 @@
-// Written against version 0.2.0. Later versions must compile and run it unchanged.
+// Written against version 0.2.0, with the upgrade step of 0.14.0 for the name of a rate limit.
 import { equal } from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { Network } from "mosaik";
@@ -11,7 +11,7 @@ const cache = keyvStore(group, { name: "cache", consistency: "strong", timeoutMs
 await cache.set("page", "<p>", 60_000);
 equal(await cache.get("page"), "<p>");
 
-const limits = rateLimitStore(group);
+const limits = rateLimitStore(group, { name: "rate-limit" });
 limits.init({ windowMs: 60_000 });
 await limits.increment("client");
 equal((await limits.increment("client")).totalHits, 2);
