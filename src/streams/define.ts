@@ -105,7 +105,7 @@ export function checkRuntime(option: string, runtime: StreamRuntime): StreamRunt
 /**
  * Checks a value, and returns what is sent: the value without the fields that the schema strips.
  *
- * @throws `schema-rejected`
+ * @throws `schema-rejected`, `not-encodable`
  */
 export function checkValue({ name, kind = "stream", schema }: StreamRuntime, value: unknown): unknown {
   if (schema === undefined) return value;

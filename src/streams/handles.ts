@@ -24,7 +24,7 @@ import { COUNT_FIELDS, type OnlineState } from "../matching/index.ts";
 import { type SendTrace, type Span, sendTracer } from "../tracing/index.ts";
 import type { LocalConsumer } from "./consumer.ts";
 import type { LocalProducer } from "./producer.ts";
-import type { ProducerCallbacks } from "./producer-value-functions.ts";
+import type { CheckedValue, Hold, ProducerCallbacks } from "./producer-value-functions.ts";
 import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.ts";
 
 const COUNT = [...DEADLINE, ...COUNT_FIELDS];
@@ -225,9 +225,13 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     }
   }
 
-  #trySend(value: In, span?: Span<SendTrace>): "queued" | "full" | "offline" {
+  #check(value: In): CheckedValue {
     this.#assertOpen();
-    const outcome = this.#node.trySend(value, this.#functions);
+    return this.#functions.check(value);
+  }
+
+  #trySend(value: In, span?: Span<SendTrace>, checked = this.#check(value)): "queued" | "full" | "offline" {
+    const outcome = this.#node.trySend(value, checked);
     if (span !== undefined && outcome === "queued") span.message.count++;
     return outcome;
   }
@@ -273,14 +277,15 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   #queueOrWait(
     value: In,
     limits: Deadline | undefined,
-    hold: ProducerCallbacks["keep"],
+    hold: Hold,
     span: Span<SendTrace> | undefined,
   ): Promise<void> | undefined {
     limits?.signal?.throwIfAborted();
+    const checked = this.#check(value);
     // Only a value that waits has to be notified when the handle is closed.
-    if (this.#trySend(value, span) === "queued") return undefined;
+    if (this.#trySend(value, span, checked) === "queued") return undefined;
     const waiting = limitWait(this.env, SEND, limits, (signal) =>
-      this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either)),
+      this.waits.run(signal, (either) => this.#node.sendLater(value, () => hold(value, checked), either)),
     );
     // The caller handles a rejection.
     if (span !== undefined) waiting.then(() => span.message.count++).catch(() => {});

@@ -1,7 +1,8 @@
-import { deepEqual, doesNotMatch } from "node:assert/strict";
+import { deepEqual, doesNotMatch, ok } from "node:assert/strict";
 import { it } from "node:test";
 import { z } from "zod";
 import fc from "../../test/support/property.ts";
+import { MosaikError } from "../env/index.ts";
 import { omitStrippedFields } from "./stripped-fields.ts";
 
 type Below = (limit: number) => number;
@@ -81,16 +82,24 @@ function shapeOf(below: Below, depth: number): Shape {
   return [wrap === undefined ? schema : schema.transform(wrap), sample];
 }
 
-it("gives the receiver the sender's output, and sends no undeclared field", () => {
+it("gives the receiver the sender's output and sends no undeclared field, or refuses", () => {
+  let stripped = 0;
   const check = (draw: fc.GeneratorValue): void => {
     const [schema, sample] = shapeOf((limit) => draw(fc.nat, limit - 1), 3);
-    // Later values meet what the earlier ones have taught.
     for (const value of [sample(), sample(), sample()]) {
       const output = schema.parse(value);
-      const sent = omitStrippedFields(schema, value, output);
+      let sent: unknown;
+      try {
+        sent = omitStrippedFields(schema, value, output);
+      } catch (error) {
+        if (MosaikError.is(error, "not-encodable")) continue;
+        throw error;
+      }
+      if (sent !== value) stripped++;
       deepEqual(revealed(schema.parse(sent)), revealed(output));
       doesNotMatch(JSON.stringify(sent), /secret/);
     }
   };
   fc.assert(fc.property(fc.gen(), check), { numRuns: 200 });
+  ok(stripped > 0, "no value had a field to omit");
 });

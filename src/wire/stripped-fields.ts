@@ -1,193 +1,100 @@
-import { isDeepStrictEqual, types } from "node:util";
-import { allListed, collectionOf, itemsOf, objectsIn, type Use, type Uses, watchUses } from "./field-uses.ts";
-import { heldRecords, type MayBeHeld } from "./held-records.ts";
+import { isDeepStrictEqual } from "node:util";
+import { type MosaikError, mosaikError } from "../env/index.ts";
 import { type Schema, tryValidate } from "./standard-schema.ts";
 import { kindOf } from "./value-kinds.ts";
 
-/** Each name that is tried costs a validation. Beyond this many, a field stays if the schema reads it. */
-const NAMES_MAX = 256;
-const NEEDS = new WeakMap<object, Needs>();
-const NO_NEEDS: Needs = { fields: new Map(), records: new Set() };
-const OMIT_ALL: Omission = { records: new Set(), uses: () => "ignored", keeps: () => false };
-/** A schema that declares a field rejects this as its value, and a schema that strips the field does not. */
-const INVALID = Symbol("invalid");
-
-/** Fields by their depth and name, each with the place of its object: that depth, and the name of its parent. */
-type Fields = ReadonlyMap<string, string>;
-
-/** The listed fields that a schema has needed although its output lacks them. */
-interface Needs {
-  /** Such as those that a first step renames. */
-  readonly fields: Fields;
-  /** The places of the objects whose names are data, as in a record that becomes a `Map`. No name is tried there. */
-  readonly records: ReadonlySet<string>;
-}
-
-/** Decides on the fields that the output lacks. A named one stays, an ignored one goes, and `keeps` judges a listed one. */
-interface Omission extends Pick<Needs, "records"> {
-  readonly uses: Uses;
-  readonly keeps: (field: string, place: string) => boolean;
-  /** Keeps a field because a hidden part of the output may hold its record. */
-  readonly mayBeHeld?: MayBeHeld | undefined;
-  /** Sets the other fields to `INVALID` instead of removing them. */
-  readonly invalidates?: boolean;
-}
-
-interface Trial {
-  readonly schema: Schema<unknown>;
-  readonly value: unknown;
-  readonly output: unknown;
-  /** The output has an instance or a function, whose private data no comparison sees. */
-  readonly hasHiddenPart: boolean;
-}
+const NAMED_MAX = 3;
+const NAME_LENGTH_MAX = 64;
 
 /**
- * Removes the fields that a schema strips from its input, at any depth. The result is still an input, because the
- * receiver applies the schema again, so a field that the schema declares or a transform reads stays.
+ * Returns what to send for a value, which has no field that the schema's output lacks. The receiver applies the schema
+ * again, so anything but the value itself is sent only if it gives the very same output.
  *
  * @param output - what the schema has returned for `value`
- * @returns a copy, or `value` itself if nothing is stripped
+ * @returns `value` itself if the output lacks none of its fields
+ * @throws `not-encodable` if the schema needs such a field, or may hide it in an instance or a function
  */
 export function omitStrippedFields<T>(schema: Schema<unknown> | undefined, value: T, output: unknown): T {
   if (schema === undefined) return value;
-  const needs = NEEDS.get(schema);
-  if (needs !== undefined) return omitUnneeded(trialOf(schema, value, output), needs) as T;
-  // Most schemas need nothing that their output lacks, and are never watched.
-  const bare = omitMissing(value, output, OMIT_ALL);
-  if (Object.is(bare, value)) return value;
-  const trial = trialOf(schema, value, output);
-  if (!trial.hasHiddenPart && isEnough(trial, OMIT_ALL, bare)) return bare as T;
-  NEEDS.set(schema, NO_NEEDS);
-  return omitUnneeded(trial, NO_NEEDS) as T;
+  const lacking = new Set<string>();
+  const kept = keepFieldsOf(value, output, lacking);
+  if (lacking.size === 0) return value;
+  if (!isPlainData(output)) throw refusal(value, [...lacking], "which a class instance or a function in it may hold");
+  const again = tryValidate(schema, kept);
+  if (again.ok && isDeepStrictEqual(again.value, output)) return kept as T;
+  // The output may have what the input lacks, such as a default that differs in each run.
+  const fromOutput = tryValidate(schema, output);
+  if (fromOutput.ok && isDeepStrictEqual(fromOutput.value, output)) return output as T;
+  const missed = again.ok ? [] : again.issues.map(({ path }) => `${path.at(-1)}`).filter((name) => lacking.has(name));
+  throw refusal(value, [...(missed.length > 0 ? new Set(missed) : lacking)], "and the rest gives a different output");
 }
 
-function trialOf(schema: Schema<unknown>, value: unknown, output: unknown): Trial {
-  const hasHiddenPart = [...objectsIn(output)].some((object) => kindOf(object) === undefined);
-  return { schema, value, output, hasHiddenPart };
+function refusal(value: unknown, fields: readonly string[], reason: string): MosaikError {
+  const names = fields.slice(0, NAMED_MAX).map((name) => `\`${name.slice(0, NAME_LENGTH_MAX)}\``);
+  const more = fields.length > NAMED_MAX ? ` and ${fields.length - NAMED_MAX} more` : "";
+  const fix = "pass only the schema's fields, or transform the value after receiving it";
+  const text = `the schema's output lacks ${names.join(", ")}${more}, ${reason}: ${fix}`;
+  return mosaikError("not-encodable", text, { outcome: "not-applied", hidden: { rejected: [value] } });
 }
 
-function omitUnneeded(trial: Trial, needs: Needs): unknown {
-  const { schema, value, output, hasHiddenPart } = trial;
-  const { records, fields } = needs;
-  const watch = watchUses(schema, value);
-  const known: Omission = {
-    records,
-    uses: watch.uses,
-    mayBeHeld: hasHiddenPart ? heldRecords(schema, output, watch) : undefined,
-    keeps: (field) => fields.has(field),
-  };
-  const kept = omitMissing(value, output, known);
-  if (isEnough(trial, known, kept)) return kept;
-  const isWatchedFully = isEnough(trial, { ...known, keeps: () => true });
-  return learnNeeds(trial, needs, isWatchedFully ? known : { ...known, uses: allListed });
-}
-
-/** Tries to omit each new listed name, and remembers those that the schema needs. */
-function learnNeeds(trial: Trial, { fields: known, records }: Needs, base: Omission): unknown {
-  const { schema, value, output } = trial;
-  const needed = new Map<string, string>();
-  omitMissing(value, output, { ...base, keeps: (field, place) => needed.set(field, place).has(field) });
-  const omission: Omission = { ...base, keeps: (field) => needed.has(field) };
-  // One name stands for all those of a crowded place.
-  const crowded = crowdedPlaces(needed);
-  const doubtful = [...needed].filter(([field, place]) => !known.has(field) && (crowded.get(place) ?? field) === field);
-  const fields = new Map(known.size > 4 * NAMES_MAX ? [] : known);
-  const found: string[] = [];
-  for (const [field, place] of doubtful.length > NAMES_MAX ? [] : doubtful) {
-    needed.delete(field);
-    if (isEnough(trial, omission)) continue;
-    needed.set(field, place);
-    fields.set(field, place);
-    if (crowded.has(place)) found.push(place);
-  }
-  const places = [...records, ...found, ...crowdedPlaces(fields).keys()];
-  NEEDS.set(schema, { fields, records: new Set(places.slice(-NAMES_MAX)) });
-  return omitMissing(value, output, omission);
-}
-
-/** True if the value has the same output after the omission. */
-function isEnough(trial: Trial, omission: Omission, kept = omitMissing(trial.value, trial.output, omission)): boolean {
-  const { schema, value, output } = trial;
-  if (Object.is(kept, value)) return true;
-  const checked = tryValidate(schema, kept);
-  if (!checked.ok) return false;
-  if (isDeepStrictEqual(checked.value, output)) {
-    if (!trial.hasHiddenPart) return true;
-  } else {
-    const again = tryValidate(schema, value);
-    if (!again.ok || !agreesWhereStable(checked.value, output, again.value)) return false;
-  }
-  // A field may affect a part that cannot be compared, such as a salted hash, so those that the schema declares stay.
-  return tryValidate(schema, omitMissing(value, output, { ...omission, invalidates: true })).ok;
-}
-
-/** The places with so many names that those are probably data, each with one of its fields. */
-function crowdedPlaces(fields: Fields): ReadonlyMap<string, string> {
-  const counts = new Map<string, number>();
-  const crowded = new Map<string, string>();
-  for (const [field, place] of fields) {
-    const count = counts.get(place) ?? 0;
-    if (count === NAMES_MAX) crowded.set(place, field);
-    counts.set(place, count + 1);
-  }
-  return crowded;
-}
-
-/** Omits the fields that `output` lacks at the same place, unless the omission keeps them. Copies only what changes. */
-function omitMissing(given: unknown, output: unknown, omission: Omission, depth = 0, parent = ""): unknown {
-  if (typeof given !== "object" || given === null || given === output) return given;
+/**
+ * Keeps the fields that `model` has at the same place. Copies only what changes.
+ *
+ * @param lacking - gets the names of the other fields
+ */
+export function keepFieldsOf(given: unknown, model: unknown, lacking = new Set<string>()): unknown {
+  if (!isObject(given) || given === model) return given;
   const kind = kindOf(given);
-  if (kind === "record") return omitFromRecord(given as Record<string, unknown>, output, omission, depth, parent);
-  if (kind !== "array" && kind !== "map" && kind !== "set") return given;
-  const items = itemsOf(given);
-  const outputs = kindOf(Object(output)) === kind ? itemsOf(output as object) : [];
-  const isAligned = items.length === outputs.length;
-  const kept = items.map((item, at) =>
-    omitMissing(item, isAligned ? outputs[at] : undefined, omission, depth + 1, parent),
-  );
-  return kept.every((item, at) => Object.is(item, items[at])) ? given : collectionOf(kind, kept);
-}
-
-function omitFromRecord(
-  given: Record<string, unknown>,
-  counterpart: unknown,
-  omission: Omission,
-  depth: number,
-  parent: string,
-): object {
-  const output: Record<string, unknown> = Object(counterpart);
-  const isData = omission.records.size > 0 && omission.records.has(`${depth} ${parent}`);
-  const isHeld: { [use in Use]?: boolean } = {};
-  let copy: Map<string, unknown> | undefined;
-  for (const name of Object.keys(given)) {
-    const item = given[name];
-    const isInOutput = Object.hasOwn(output, name);
-    const use = isInOutput ? "named" : omission.uses(given, name);
-    if (use !== "named") isHeld[use] ??= omission.mayBeHeld?.(given, counterpart, use) === true;
-    const isKept =
-      use === "named" ||
-      isHeld[use] ||
-      (use === "listed" && (isData || omission.keeps(`${depth} ${name}`, `${depth} ${parent}`)));
-    const itemOutput = isInOutput ? output[name] : undefined;
-    const kept = isKept ? omitMissing(item, itemOutput, omission, depth + 1, isData ? "" : name) : INVALID;
-    if (Object.is(kept, item)) continue;
-    copy ??= new Map(Object.entries(given));
-    if (isKept || omission.invalidates) copy.set(name, kept);
-    else copy.delete(name);
+  if (kind === "record") return keepInRecord(given, isObject(model) ? model : {}, lacking);
+  if (kind === "array" || kind === "map" || kind === "set") {
+    const [items, models] = [itemsOf(given), itemsOf(model)];
+    const isAligned = items.length === models.length;
+    const kept = items.map((item, at) => keepFieldsOf(item, isAligned ? models[at] : undefined, lacking));
+    if (kept.every((item, at) => Object.is(item, items[at]))) return given;
+    return kind === "array" ? kept : kind === "set" ? new Set(kept) : new Map(kept as [unknown, unknown][]);
   }
-  return copy === undefined ? given : Object.fromEntries(copy);
+  if (kind !== undefined || !isObject(model) || kindOf(model) !== "record") return given;
+  // The schema has copied fields of an instance, such as an ORM's entity. A codec would send its other fields too.
+  const read = Object.keys(model).flatMap((name) => (name in given ? [[name, given[name]]] : []));
+  return keepInRecord({ ...given, ...Object.fromEntries(read) }, model, lacking);
 }
 
-/** Ignores the places where two outputs for one input differ, such as a default that is the time or a random id. */
-function agreesWhereStable(candidate: unknown, first: unknown, second: unknown): boolean {
-  if (isDeepStrictEqual(first, second)) return isDeepStrictEqual(candidate, first);
-  if (typeof first !== "object" || first === null) return typeof candidate === typeof first;
-  const [candidateParts, secondParts] = [partsOf(candidate), partsOf(second)];
-  return Object.entries(partsOf(first)).every(([name, item]) =>
-    agreesWhereStable(candidateParts[name], item, secondParts[name]),
-  );
+type Fields = Readonly<Record<string, unknown>>;
+
+function keepInRecord(given: Fields, model: Fields, lacking: Set<string>): Fields {
+  const names = Object.keys(given);
+  let entries: [string, unknown][] | undefined;
+  for (let at = 0; at < names.length; at++) {
+    const name = names[at] as string;
+    const isKept = Object.hasOwn(model, name);
+    const item = given[name];
+    const kept = isKept && isObject(item) ? keepFieldsOf(item, model[name], lacking) : item;
+    if (!isKept || !Object.is(kept, item)) entries ??= names.slice(0, at).map((one) => [one, given[one]]);
+    if (isKept) entries?.push([name, kept]);
+    else lacking.add(name);
+  }
+  return entries === undefined ? given : Object.fromEntries(entries);
 }
 
-function partsOf(value: unknown): Record<string, unknown> {
-  return Object(types.isMap(value) || types.isSet(value) ? [...value] : value);
+/** False if it contains an instance or a function, whose private data no comparison sees. */
+function isPlainData(root: unknown): boolean {
+  const found = new Set([root]);
+  for (const value of found) {
+    if (Object(value) !== value) continue;
+    const kind = kindOf(value as object);
+    if (kind === undefined) return false;
+    for (const item of kind === "record" ? Object.values(value as object) : itemsOf(value))
+      if (Object(item) === item) found.add(item);
+  }
+  return true;
+}
+
+function itemsOf(value: unknown): readonly unknown[] {
+  if (Array.isArray(value)) return value;
+  const kind = isObject(value) ? kindOf(value) : undefined;
+  return kind === "map" || kind === "set" ? [...(value as Iterable<unknown>)] : [];
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null;
 }

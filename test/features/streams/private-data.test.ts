@@ -43,6 +43,57 @@ it("neither a request nor a reply has a stripped field", () =>
     deepEqual([request, reply], [{ name: "ada" }, { name: "bob" }]);
   }, SEEDS));
 
+it("a field that a transform renames fails the call of a stream, a topic and a service", () =>
+  simulate(async (sim) => {
+    const { network } = await sim.node("a");
+    const schema = Named.transform(({ name }) => ({ label: name }));
+    const refusal = { code: "not-encodable", outcome: "not-applied", message: /the schema's output lacks `name`/ };
+    const Users = defineService("users", { request: schema });
+    network.services.serve(Users, () => {});
+    await rejects(network.services.connect(Users).call({ name: "ada" }), refusal);
+    await rejects(network.streams.produce(defineStream("users", { schema })).send({ name: "ada" }), refusal);
+    await rejects(network.topics.open(defineTopic("users", { schema })).publish("new", { name: "ada" }), refusal);
+  }, SEEDS));
+
+it("a producer validates a value with exactly its fields once, even if it waits", () =>
+  simulate(async (sim) => {
+    const [a, b] = [await sim.node("a"), await sim.node("b")];
+    let runs = 0;
+    const schemaOf = (onRun: () => unknown) =>
+      z.object({ link: z.string().transform((url) => onRun() && new URL(url)) });
+    const matches = () => true;
+    const producer = a.network.streams.produce(defineStream("links", { schema: schemaOf(() => ++runs), matches }));
+    const early = [producer.send({ link: "a:1" }), producer.sendMany([{ link: "a:2" }])];
+    const consumer = b.network.streams.consume(defineStream("links", { schema: schemaOf(() => true) }));
+    await Promise.all(early);
+    await producer.send({ link: "a:3" });
+    for (const link of ["a:1", "a:2", "a:3"]) deepEqual(await consumer.receive(), { link: new URL(link) });
+    equal(runs, 3);
+  }, SEEDS));
+
+it("`matches` gets a waiting value as it was sent, next to a default that differs in each run", () =>
+  simulate(async (sim) => {
+    const [a, b] = [await sim.node("a"), await sim.node("b")];
+    let runs = 0;
+    const schema = Named.extend({ id: z.number().default(() => ++runs) });
+    const matches = (row: unknown, wanted: string) => (Object(row).tenant ?? `copy of ${Object(row).name}`) === wanted;
+    const producer = a.network.streams.produce(defineStream("users", { schema, matches }));
+    const reused = rowOf("bob");
+    const early = [producer.send(rowOf("ada")), producer.send(reused)];
+    reused.name = "cyd";
+    const Users = defineStream("users", { matches });
+    const consumers = ["ada", "copy of bob"].map((criteria) => b.network.streams.consume(Users, { criteria }));
+    await Promise.all(early);
+    const received = await Promise.all(consumers.map((consumer) => consumer.receive({ timeoutMs: 10_000 })));
+    deepEqual(
+      received.map((row) => Object.keys(Object(row)).map((key) => (key === "id" ? key : Object(row)[key]))),
+      [
+        ["ada", "id"],
+        ["bob", "id"],
+      ],
+    );
+  }, SEEDS));
+
 it("criteria need `matches` at the consumer and at the producer", () =>
   simulate(async (sim) => {
     const [a, b] = [await sim.node("a"), await sim.node("b")];
