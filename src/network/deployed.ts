@@ -13,15 +13,18 @@ export function isDeployed(options: Pick<CheckedOptions, "listen">, nodeEnv: str
 }
 
 /**
- * Reads the two variables that every real node follows. NODE_ENV can make a node need a storage, so the environment
- * must be able to supply one too.
+ * Reads the variables that every real node follows. NODE_ENV and MOSAIK_DATA_DIR can make a node need a storage, so the
+ * environment must be able to supply one too.
  *
  * @throws `bad-option`
  */
-export function deploymentOf(options: CheckedOptions): Pick<CheckedOptions, "isDeployed" | "storage"> {
+export function deploymentOf(
+  options: CheckedOptions,
+): Pick<CheckedOptions, "isDeployed" | "ignoresDataDir" | "storage"> {
   const settings = new NodeSettings();
   return {
     isDeployed: isDeployed(options, settings.given("NODE_ENV")?.text),
+    ignoresDataDir: options.dataDir === undefined && settings.given("MOSAIK_DATA_DIR") !== undefined,
     storage: options.storage ?? (options.dataDir === undefined ? settings.parseStorage() : undefined),
   };
 }

@@ -45,6 +45,20 @@ test("without a choice, no kind of group with data can be joined", async (t) => 
   }
 });
 
+test("a node in development must choose too if it does not use its MOSAIK_DATA_DIR", async (t) => {
+  inProduction(t, { NODE_ENV: "development", MOSAIK_DATA_DIR: folderOf(t) });
+  await using network = await Network.create("shop", OPTIONS);
+  const ignored = { ...MISSING, message: /although MOSAIK_DATA_DIR is set.*`Network.fromEnv`/ };
+  throws(() => network.collections.join("shop"), ignored);
+  throws(() => openDatabase(network, Shop), ignored);
+  await network.groups.join("reports").when.isLeader();
+  await network.collections.join("cache", { storage: "memory" }).when.online();
+  for (const start of [Network.fromEnv("shop", OPTIONS), Network.create("shop", { ...OPTIONS, storage: "memory" })]) {
+    await using chosen = await start;
+    await chosen.collections.join("shop").when.online();
+  }
+});
+
 test("observers and groups that only elect a leader need no choice", async (t) => {
   inProduction(t);
   await using network = await Network.create("shop", OPTIONS);
