@@ -1,5 +1,5 @@
 /** Verifies the backup of one group, and puts it where the node finds it. */
-import { existsSync, promises as files } from "node:fs";
+import { promises as files } from "node:fs";
 import { basename, dirname } from "node:path";
 import { declaredBytes } from "../../groups/index.ts";
 import {
@@ -146,31 +146,13 @@ function checkSource(file: string, source: string | undefined, expected: string)
   throw new CliFailure(EXIT.no, "wrong-group", `${text}: ${fix}`);
 }
 
-/**
- * A SQLite file without its journal lacks its latest writes, or has half of a transaction.
- *
- * @throws `CliFailure`
- */
+/** @throws `CliFailure` */
 async function checkJournals(file: string, acceptsLoss: boolean): Promise<void> {
-  const target = await files.realpath(file);
-  const copy = "copy the database with `VACUUM INTO` in `sqlite3`, and restore that copy";
-  const fixes = {
-    "-wal": copy,
-    "-journal": copy,
-    // Version 0.5.0 does not flag a member's file, so only this shows what it lacks.
-    ".journal": "use `mosaik backup`, or pass `--accept-data-loss GROUP` to do without the latest writes",
-  };
-  for (const [ending, fix] of Object.entries(fixes)) {
-    const journal = target + ending;
-    if ((acceptsLoss && ending === ".journal") || !(await hasContent(journal))) continue;
-    throw new CliFailure(EXIT.no, "not-readable", `${file} is incomplete without ${journal}: ${fix}`);
-  }
-}
-
-/** SQLite empties a journal that it no longer needs, or overwrites its start with zeros. */
-async function hasContent(path: string): Promise<boolean> {
-  if (!existsSync(path)) return false;
-  const journal = await files.open(path);
-  const { buffer } = await journal.read(Buffer.alloc(1)).finally(() => journal.close());
-  return buffer[0] !== 0;
+  const { findNeededJournal } = await import("../../sqlite/check/index.ts");
+  const journal = findNeededJournal(file);
+  if (journal === undefined || (acceptsLoss && journal.isOfMember)) return;
+  const fix = journal.isOfMember
+    ? "use `mosaik backup`, or pass `--accept-data-loss GROUP` to do without the latest writes"
+    : "copy the database with `VACUUM INTO` in `sqlite3`, and restore that copy";
+  throw new CliFailure(EXIT.no, "not-readable", `${file} is incomplete without ${journal.path}: ${fix}`);
 }

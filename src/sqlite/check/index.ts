@@ -4,6 +4,8 @@ import { folderFiles, removeFolder } from "../file/folder-files.ts";
 import { hasFlag, removeFlag } from "../file/journal-flag.ts";
 import { DatabaseFile } from "../member/database-file.ts";
 
+export { findNeededJournal } from "../file/journal-files.ts";
+
 /**
  * Makes a copy of a running or crashed member's file importable, without the writes in its journal.
  *

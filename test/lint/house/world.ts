@@ -158,7 +158,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/sqlite\/member\/load-sqlite\.ts$/, names: names("node:worker_threads WebAssembly") },
   { path: /^src\/sqlite\/sql\/sandbox\.ts$/, names: names("globalThis WebAssembly Date") },
   { path: /^src\/sqlite\/file\/(command-watch|read-views)\.ts$/, names: names("Atomics SharedArrayBuffer") },
-  { path: /^src\/sqlite\/file\/folder-files\.ts$/, names: names("node:fs node:path process") },
+  { path: /^src\/sqlite\/file\/(folder|journal)-files\.ts$/, names: names("node:fs node:path process") },
   {
     path: /^src\/sqlite-thread\//,
     names: names("node:crypto node:worker_threads performance setTimeout setInterval"),
