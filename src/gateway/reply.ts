@@ -95,7 +95,7 @@ function noRoomForAnswer(): MosaikError {
 
 function replyTooLarge(): MosaikError {
   const bytesMax = LIMITS.remoteReplyBytesMax;
-  const text = `the results of one request may have at most ${bytesMax} bytes: send fewer reads, or lower \`limit\``;
+  const text = `the results of one request may have at most ${bytesMax} bytes: send fewer reads, or read in pages with \`scan\` or a lower \`limit\``;
   return mosaikError("too-large", text, { outcome: "not-applied", details: { bytesMax } });
 }
 

@@ -1,4 +1,4 @@
-import { checkInteger, LIMITS } from "../../env/index.ts";
+import { checkInteger } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import type { PageMethod } from "../remote-methods.ts";
 import { KeyedCollection } from "../state/index.ts";
@@ -20,10 +20,11 @@ export function planPage(
   { arity = 0, options: known = [], rows, itemOf }: PageMethod<AnyView>,
   call: RemoteCall,
 ): Step {
-  const max = LIMITS.remotePageItemsMax;
-  const { offset = 0, limit = max, prefix, ...options } = optionsOf(call, arity, ["offset", "limit", ...known]);
+  // Without a limit, the read returns everything, or fails because the reply is full.
+  const all = Number.MAX_SAFE_INTEGER;
+  const { offset = 0, limit = all, prefix, ...options } = optionsOf(call, arity, ["offset", "limit", ...known]);
   const isWanted = prefixFilterOf(prefix);
-  let [toSkip, left] = [checkInteger("offset", offset, 0), checkInteger("limit", limit, 1, max)];
+  let [toSkip, left] = [checkInteger("offset", offset, 0), checkInteger("limit", limit, 1)];
   function* open(): Page {
     for (const row of rows(source, ...([...call.slice(2, 2 + arity), options] as never[]))) {
       if (isWanted?.((row as { key: Key }).key) === false || toSkip-- > 0) yield undefined;

@@ -61,7 +61,7 @@ scenario("a scan lets writes through, and still returns the entries of one momen
   equal(values[0], values[1]);
   ok(writes > (values[0] as number) + 1);
   deepEqual(await call("orders", "keys", { prefix: "b", offset: 19_997, limit: 2 }), ["b19997", "b19998"]);
-  equal((await call("orders", "keys")).length, 1_000);
+  equal((await call("orders", "keys")).length, group.collection(Orders).size);
 });
 
 scenario("remote writes get half of the window, and remote waiters half of the places", async (nodes) => {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { RemoteMap } from "../../../src/client/index.ts";
 import type { Key } from "../../../src/index.ts";
-import { Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things, take } from "../client/setup.ts";
+import { Jobs, Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things, take } from "../client/setup.ts";
 import { times } from "../queues/setup.ts";
 import { parity, read } from "./kit.ts";
 
@@ -25,6 +25,26 @@ parity("a map", async (from) => {
   equal(await resultOf(stock.delete("milk")), false);
   await stock.clear({ timeoutMs: 500 });
   equal(await read(stock.size), 0);
+});
+
+parity("a read without a `limit` returns every item, or fails", async (from, { group, subject }) => {
+  const numbers = times(1_100, (at) => at);
+  await group.collection(Stock).setMany(numbers.map((at) => [`key-${at}`, at]));
+  await group.collection(Log).pushMany(numbers.map(String));
+  await group.collection(Jobs).addMany(numbers.map((at) => ({ value: `${at}` })));
+  await group.transaction((on) => {
+    for (const at of numbers) on(group.collection(Ranks)).set({ key: `key-${at}`, value: "", priority: at });
+  });
+  const [stock, log] = [from.collection(Stock), from.collection(Log)];
+  const [ranks, jobs] = [from.collection(Ranks), from.collection(Jobs)];
+  for (const items of [stock.keys(), stock.values(), stock.entries(), log.values(), ranks.range(), jobs.jobs("waiting")])
+    equal([...(await items)].length, 1_100);
+  if (subject !== "client") return;
+  deepEqual(await stock.values({ offset: 1_050, limit: 2 }), [1_050, 1_051]);
+  await group.collection(Log).pushMany(times(9, () => "x".repeat(500_000)));
+  const [large, small] = [log.values(), stock.size()];
+  await rejects(large, { code: "too-large", message: /read in pages/ });
+  equal(await small, 1_100);
 });
 
 parity("lifetimes", async (from, { sleep }) => {
