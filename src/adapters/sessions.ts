@@ -1,5 +1,6 @@
 import {
   type CollectionGroup,
+  DELETE,
   defineMap,
   type LeaseOptions,
   type Lifetime,
@@ -282,7 +283,8 @@ class Sessions {
     const endMs = keepsCookie ? this.#sharedExpiryOf(id, session) : this.#expiryOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const [key, data] = [storedKey(id), dataOf(id, session)];
-    const next = (now: Session | undefined): Session | undefined => now && replacementOf(now, data, keepsCookie);
+    const next = (now: Session | undefined): Session | typeof DELETE =>
+      now === undefined ? DELETE : replacementOf(now, data, keepsCookie);
     await this.#trackWrite(id, () => this.#sessions.update(key, next, this.#expiringAt(endMs)));
   }
 
@@ -296,10 +298,10 @@ class Sessions {
     const hasEnded = endMs <= Date.now();
     if (hasEnded && keepsCookie) throw sessionGone();
     const data = dataOf(id, session);
-    const next = (now: Session | undefined): Session | undefined => {
+    const next = (now: Session | undefined): Session | typeof DELETE => {
       // Returning `now` would give the newer session this request's expiry.
       if (now === undefined || generationOf(id, now) !== generation) throw sessionGone();
-      return hasEnded ? undefined : replacementOf(now, data, keepsCookie);
+      return hasEnded ? DELETE : replacementOf(now, data, keepsCookie);
     };
     await this.#trackWrite(id, () => this.#sessions.update(storedKey(id), next, this.#expiringAt(endMs)));
   }
@@ -317,7 +319,7 @@ class Sessions {
     }
     // The request has changed `maxAge`, as "remember me" does, and later requests need the new value.
     const cookie = dataOf(key, { cookie: session.cookie });
-    const next = (now: Session | undefined): Session | undefined => now && { ...now, ...cookie };
+    const next = (now: Session | undefined): Session | typeof DELETE => (now ? { ...now, ...cookie } : DELETE);
     await this.#trackWrite(id, () => this.#sessions.update(key, next, this.#expiringAt(endMs)));
   }
 

@@ -12,6 +12,7 @@ import type { GatewayClient, GatewayClientOptions } from "./types.ts";
 import { webEnv, webFetch } from "./web-platform.ts";
 
 export type { Job, MapPage, ScanOptions, SetPage, Synced } from "../collections/index.ts";
+export { DELETE } from "../collections/index.ts";
 export { MosaikError, Rejection } from "../env/index.ts";
 export type {
   ClientLocks as RemoteLocks,

@@ -11,7 +11,7 @@ from unittest.mock import ANY, patch
 
 from support import TOKEN, Response, ServerTest, request, until
 
-from mosaik import BigInt, Change, Client, MosaikError, Opaque, Transaction
+from mosaik import DELETE, BigInt, Change, Client, MosaikError, Opaque, Transaction
 
 
 class Collections(ServerTest):
@@ -89,6 +89,16 @@ class Collections(ServerTest):
         self.stock.update("v", lambda old: {**(old or {}), "cents": (old or {})["cents"] + 1})
         self.assertEqual(stored(), {**before, "cents": ANY})
         self.assertIsInstance(dict(self.stock)["v"]["cents"], BigInt)
+
+    def test_update_deletes_only_on_request(self) -> None:
+        self.stock["order"] = {"paid": True}
+        with self.assertRaisesRegex(MosaikError, "returned nothing for an existing entry"):
+            self.stock.update("order", lambda old: None)
+        self.assertEqual(self.stock["order"], {"paid": True})
+        self.assertIsNone(self.stock.update("order", lambda old: DELETE))
+        self.assertNotIn("order", self.stock)
+        self.assertIsNone(self.stock.update("order", lambda old: None))
+        self.assertNotIn("order", self.stock)
 
     def test_update_returns_the_accepted_value(self) -> None:
         def respond(body: Any) -> Response:

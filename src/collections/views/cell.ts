@@ -6,6 +6,7 @@ import { allWritesOf, remoteCallsOf } from "../methods.ts";
 import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
+import type { DELETE, Updated } from "../update-result.ts";
 import { Values } from "../values.ts";
 import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
@@ -44,13 +45,13 @@ export interface Cell<Value, In = Value> {
    */
   delete(options?: WriteOptions): Written;
   /**
-   * Atomically replaces the value with what `next` returns, like a map's `update`, and `undefined` deletes it. `next`
+   * Atomically replaces the value with what `next` returns, like a map's `update`, and `DELETE` deletes it. `next`
    * runs again after a conflict, so it must have no side effects. The result is the new value.
    */
-  update<Result extends In | undefined>(
+  update<Result extends In | typeof DELETE>(
     next: (now: Value | undefined) => Result,
     options?: WriteOptions & Lifetime,
-  ): Written<Result>;
+  ): Written<Updated<Result>>;
   /**
    * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the
    * same cases as a map's changes. The subscription's `isAfterGap` is true if that happened just before the latest
@@ -195,10 +196,10 @@ class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
     return this.entries.delete(ONLY, options);
   }
 
-  update<R extends In | undefined>(
+  update<R extends In | typeof DELETE>(
     next: (now: V | undefined) => R,
     options: WriteOptions & Lifetime = NO_OPTIONS,
-  ): Written<R> {
+  ): Written<Updated<R>> {
     return this.entries.update(ONLY, next, options);
   }
 

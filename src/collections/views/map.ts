@@ -16,6 +16,7 @@ import type {
 } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import { KIND } from "../state/index.ts";
+import type { DELETE, Updated } from "../update-result.ts";
 import { Values } from "../values.ts";
 import { Entries, entryPage } from "./entries.ts";
 import { checkReadOptions } from "./read-options.ts";
@@ -148,20 +149,21 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
    */
   clear(options?: LeaseOptions & PrefixOption): Written<void>;
   /**
-   * Atomically replaces the value with what `next` returns, and `undefined` deletes the key. `next` runs again after a
+   * Atomically replaces the value with what `next` returns, and `DELETE` deletes the key. `next` runs again after a
    * conflict, so it must have no side effects. Callers are queued, so none starves. The result is the new value. The
    * entry keeps its lifetime unless `options` sets a new one.
    *
    * @example
    * const { result: left } = await stock.update("tea", (count = 0) => Math.max(0, count - 1));
    *
-   * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
+   * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed; `bad-option` if `next`
+   * returns nothing for an existing key. Nothing is changed
    */
-  update<Result extends In | undefined>(
+  update<Result extends In | typeof DELETE>(
     key: Key,
     next: (now: Value | undefined) => Result,
     options?: WriteOptions & Lifetime,
-  ): Written<Result>;
+  ): Written<Updated<Result>>;
   /**
    * Adds `by` to the number at `key` atomically, however many callers compete. The result is the sum, or `NaN` if
    * `ifPosition` did not hold. An absent key counts as 0, and a lifetime applies only when the key is created.
@@ -320,11 +322,11 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
     return this.#entries.clear(options);
   }
 
-  update<R extends In | undefined>(
+  update<R extends In | typeof DELETE>(
     key: K,
     next: (now: V | undefined) => R,
     options: WriteOptions & Lifetime = NO_OPTIONS,
-  ): Written<R> {
+  ): Written<Updated<R>> {
     return this.#entries.update(key, next, options);
   }
 

@@ -1,6 +1,6 @@
 import { deepEqual, doesNotReject, equal, ok } from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
+import { type CollectionGroup, DELETE, defineMap } from "../../../src/collections/index.ts";
 import { MosaikError } from "../../../src/env/index.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { three } from "./members.ts";
@@ -21,7 +21,7 @@ async function contended(nodes: Nodes, keys: readonly string[]) {
   const others = groups.filter((group) => group !== own);
   const loops = [...others, ...others].map(async (group, number) => {
     const key = keys[(number >> 1) % keys.length] as string;
-    for (; isBusy; await nodes.sleep(5)) await group.collection(Counts).update(key, (count) => count, LONG);
+    for (; isBusy; await nodes.sleep(5)) await group.collection(Counts).update(key, (count) => count ?? DELETE, LONG);
   });
   const isolate = (name: string): void =>
     nodes.cut(

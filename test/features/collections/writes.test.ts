@@ -254,7 +254,11 @@ scenario("a write without a deadline does not wait forever behind a dead process
   // The leader makes the first attempt conflict, so the second has a place in the line.
   await new Promise<void>((onSecondRun) => {
     let runs = 0;
-    own.update("a", () => void (++runs < 2 ? counts.increment("a") : onSecondRun())).catch(() => {});
+    const next = (): number => {
+      void (++runs < 2 ? counts.increment("a") : onSecondRun());
+      return 0;
+    };
+    own.update("a", next).catch(() => {});
   });
   nodes.kill(["ada", "bob", "cyd"][dying] as string);
   const beganMs = nodes.nowMs();

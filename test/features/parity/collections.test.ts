@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { RemoteMap } from "../../../src/client/index.ts";
-import type { Key } from "../../../src/index.ts";
+import { DELETE, type Key } from "../../../src/index.ts";
 import { Jobs, Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things, take } from "../client/setup.ts";
 import { times } from "../queues/setup.ts";
 import { parity, read } from "./kit.ts";
@@ -20,7 +20,7 @@ parity("a map", async (from) => {
   await rejects(stock.update("tea", (async () => 9) as never), { code: "bad-option" });
   await Promise.all(times(30, () => stock.update("milk", (now = 0) => now + 1)));
   deepEqual(Object.fromEntries(await stock.entries()), { tea: 2, milk: 30 });
-  await stock.update("milk", () => undefined);
+  await stock.update("milk", () => DELETE);
   deepEqual([[...(await stock.keys())], [...(await stock.values())], await stock.has("milk")], [["tea"], [2], false]);
   equal(await resultOf(stock.delete("milk")), false);
   await stock.clear({ timeoutMs: 500 });
@@ -37,7 +37,14 @@ parity("a read without a `limit` returns every item, or fails", async (from, { g
   });
   const [stock, log] = [from.collection(Stock), from.collection(Log)];
   const [ranks, jobs] = [from.collection(Ranks), from.collection(Jobs)];
-  for (const items of [stock.keys(), stock.values(), stock.entries(), log.values(), ranks.range(), jobs.jobs("waiting")])
+  for (const items of [
+    stock.keys(),
+    stock.values(),
+    stock.entries(),
+    subject === "client" ? log.values() : group.collection(Log),
+    ranks.range(),
+    jobs.jobs("waiting"),
+  ])
     equal([...(await items)].length, 1_100);
   if (subject !== "client") return;
   deepEqual(await stock.values({ offset: 1_050, limit: 2 }), [1_050, 1_051]);
@@ -45,6 +52,23 @@ parity("a read without a `limit` returns every item, or fails", async (from, { g
   const [large, small] = [log.values(), stock.size()];
   await rejects(large, { code: "too-large", message: /read in pages/ });
   equal(await small, 1_100);
+});
+
+parity("`update` deletes only if its callback returns `DELETE`", async (from) => {
+  const [stock, mode] = [from.collection(Stock), from.collection(Mode)];
+  await Promise.all([stock.set("tea", 0), mode.set("open")]);
+  const nothing = { code: "bad-option", message: /returned nothing for an existing entry/ };
+  // @ts-expect-error: the callback may return nothing
+  const early = stock.update("tea", (count) => (count ? count - 1 : undefined));
+  await rejects(early, nothing);
+  // @ts-expect-error: the callback returns nothing
+  const empty = mode.update(() => {});
+  await rejects(empty, nothing);
+  deepEqual([await stock.get("tea"), await mode.get()], [0, "open"]);
+  equal(await resultOf(stock.update("milk", () => undefined as never)), undefined);
+  const left: number | undefined = await resultOf(stock.update("tea", (count) => (count ? count - 1 : DELETE)));
+  await mode.update(() => DELETE);
+  deepEqual([left, await read(stock.size), await mode.get()], [undefined, 0, undefined]);
 });
 
 parity("lifetimes", async (from, { sleep }) => {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { keyvStore } from "../../../src/adapters/index.ts";
-import { defineCache, defineCell, defineList, defineLocks, defineMap, defineSet } from "../../../src/index.ts";
+import { DELETE, defineCache, defineCell, defineList, defineLocks, defineMap, defineSet } from "../../../src/index.ts";
 import { localCollections } from "../../../src/testing/index.ts";
 import { Doors, Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things } from "../client/setup.ts";
 import { parity, read } from "./kit.ts";
@@ -17,7 +17,7 @@ parity("an option that a call does not know is an error, and nothing is written"
   const calls: ((options: never) => unknown)[] = [
     (options) => stock.set("tea", 1, options),
     (options) => stock.increment("tea", 1, options),
-    (options) => stock.update("tea", () => undefined, options),
+    (options) => stock.update("tea", () => DELETE, options),
     (options) => stock.touch("tea", options),
     (options) => stock.delete("tea", options),
     (options) => stock.clear(options),

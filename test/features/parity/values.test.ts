@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { z } from "zod";
-import { defineCell, defineMap, defineQueue } from "../../../src/index.ts";
+import { DELETE, defineCell, defineMap, defineQueue } from "../../../src/index.ts";
 import { resultOf } from "../client/setup.ts";
 import { parity } from "./kit.ts";
 
@@ -75,7 +75,7 @@ parity(
     deepEqual(await resultOf(from.collection(Admin).update(() => given)), kept);
     deepEqual(given, copy);
     equal(await resultOf(users.update("ada", () => kept)), kept);
-    equal(await resultOf(users.update("ada", () => undefined)), undefined);
+    equal(await resultOf(users.update("ada", () => DELETE)), undefined);
     deepEqual(await resultOf(from.collection(Renamed).update(() => ({ id: 1 }))), { id: 1 });
   },
   [Users, Admin, Renamed],

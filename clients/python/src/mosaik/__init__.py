@@ -1,7 +1,7 @@
 """Replicated maps, locks and job queues, through a mosaik gateway. Start with `Client`."""
 
 from ._client import Client
-from ._collections import Cell, Entry, List, Map
+from ._collections import DELETE, Cell, Entry, List, Map
 from ._errors import LeaseLost, MosaikError, OutcomeUnknown
 from ._locks import Lease, Locks
 from ._queue import Queue
@@ -11,6 +11,7 @@ from ._watch import Change, Watch
 from ._worker import Job, Postpone, Reject, Worker
 
 __all__ = [
+    "DELETE",
     "BigInt",
     "Cell",
     "Change",

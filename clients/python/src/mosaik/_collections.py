@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, cast, overload
+from enum import Enum
+from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from ._connection import Answer, Connection
 from ._errors import MosaikError
@@ -17,6 +18,14 @@ V = TypeVar("V")
 D = TypeVar("D")
 
 _ANY_POSITION: Any = object()
+
+
+class _Delete(Enum):
+    DELETE = "DELETE"
+
+
+DELETE: Final = _Delete.DELETE
+"""Return this from the function that you pass to `update`, to delete the entry."""
 
 
 def _position(if_position: int) -> int | None:
@@ -57,11 +66,18 @@ class Collection:
         entry = read_entry(self._connection, self.name, *key).result
         return Entry(entry["value"], entry["position"]) if entry else None
 
-    def _update(self, key: list[Any], change: Callable[[Any], V], lease: Lease | None) -> V:
-        def run(transaction: Any) -> V:
+    def _update(self, key: list[Any], change: Callable[[Any], Any], lease: Lease | None) -> Any:
+        def run(transaction: Any) -> Any:
             answer = read_entry(self._connection, self.name, *key)
             entry, stored = answer.result, answer.json
-            value = change(entry["value"] if entry else None)
+            old = entry["value"] if entry else None
+            value = change(old)
+            if value is None and old is not None:
+                fix = "return the value to store, or `mosaik.DELETE` to delete it"
+                raise MosaikError("bad-option", f"`change` returned nothing for an existing entry: {fix}")
+            if value is DELETE or (value is None and not entry):
+                transaction._add(self, "delete", *key)
+                return None
             encoded = encode_change(stored["value"] if entry else None, value)
             transaction._add(self, "set", *key, encoded, keepLifetime=True)
             return value
@@ -116,8 +132,15 @@ class Map(Collection, Generic[K, V]):
         """Adds atomically, and returns the sum. A missing key counts as 0."""
         return cast("V", self._write("increment", key, by, ttlMs=ms(ttl), lease=lease))
 
-    def update(self, key: K, change: Callable[[V | None], V], *, lease: Lease | None = None) -> V:
-        """Replaces the value atomically, and keeps its expiry. `change` runs again after a conflict."""
+    @overload
+    def update(self, key: K, change: Callable[[V | None], V], *, lease: Lease | None = None) -> V: ...
+    @overload
+    def update(self, key: K, change: Callable[[V | None], V | _Delete], *, lease: Lease | None = None) -> V | None: ...
+    def update(self, key: K, change: Callable[[V | None], object], *, lease: Lease | None = None) -> object:
+        """Replaces the value atomically, and keeps its expiry. `change` runs again after a conflict.
+
+        It returns `DELETE` to delete the entry. Returning `None` for an entry that has another value is an error.
+        """
         return self._update([key], change, lease)
 
     def touch(self, key: K, ttl: float, *, lease: Lease | None = None) -> bool:
@@ -182,7 +205,11 @@ class Cell(Collection, Generic[V]):
     def delete(self, *, if_position: int = _ANY_POSITION, lease: Lease | None = None) -> bool:
         return bool(self._write("delete", ifPosition=_position(if_position), lease=lease))
 
-    def update(self, change: Callable[[V | None], V], *, lease: Lease | None = None) -> V:
+    @overload
+    def update(self, change: Callable[[V | None], V], *, lease: Lease | None = None) -> V: ...
+    @overload
+    def update(self, change: Callable[[V | None], V | _Delete], *, lease: Lease | None = None) -> V | None: ...
+    def update(self, change: Callable[[V | None], object], *, lease: Lease | None = None) -> object:
         return self._update([], change, lease)
 
     def watch(self) -> Watch[V | None]:

@@ -110,9 +110,10 @@ export class SessionUsage implements Usage {
 
   /** Keeps the lifetime. */
   async #update(client: Client, key: string): Promise<void> {
-    const next = (now: number | undefined): number | undefined => {
+    const next = (now: number | undefined): number => {
       if (now === undefined) this.checkEnd(key, client.home);
-      return now === undefined ? undefined : now + 1;
+      // A member of 0.13.0 would try to store `DELETE`. For an absent key, returning nothing works in both releases.
+      return now === undefined ? (undefined as never) : now + 1;
     };
     await client.call("update", (options) => mapOf(client.home).update(key, next, options));
   }
