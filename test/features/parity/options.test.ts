@@ -94,3 +94,21 @@ parity("a cache cannot have the name of a map that is open", async (from, { grou
   throws(() => group.collection(defineMap("prices")), { code: "definition-conflict", message: /as a cache/ });
   equal(group.collection(defineMap("prices"), { readOnly: true }).get("tea"), 3);
 });
+
+const Prices = defineCache<string, number>("prices");
+
+parity(
+  "a cache can be read everywhere, and a client cannot write to it",
+  async (from, { group, subject }) => {
+    await group.collection(Prices).set("tea", 3);
+    const prices = from.collection(Prices);
+    deepEqual([await prices.get("tea"), await prices.has("milk")], [3, false]);
+    if (subject !== "client") return;
+    const asMap = from.collection(defineMap<string, number>("prices"));
+    deepEqual(await asMap.entries(), [["tea", 3]]);
+    for (const write of [asMap.set("tea", 1), asMap.clear(), from.transaction((on) => on(asMap).delete("tea"))])
+      await rejects(write, { code: "bad-option" });
+    equal(await prices.get("tea"), 3);
+  },
+  [Prices],
+);
