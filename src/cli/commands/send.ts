@@ -2,6 +2,7 @@ import { createInterface } from "node:readline";
 import { PassThrough } from "node:stream";
 import { realEnv, SHUTDOWN, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
+import type { StreamRegistry } from "../../streams/index.ts";
 import { CliFailure, EXIT, isStandardInput, utf8Text, wrongUsage } from "../../terminal/index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
@@ -12,18 +13,23 @@ const WAIT_MS = 1_000;
 /** A timer may fire slightly early by the clock. */
 const TIMER_SLACK_MS = 50;
 
+const MISMATCH = {
+  criteria: "a consumer with `criteria` gets no values from this command, which lacks the stream's `matches`",
+  codec: "a consumer with a custom `codec` gets no values from this command, which lacks that codec",
+} as const;
+
 export const send = defineCommand({
   name: "send",
   parameters: "STREAM [VALUE]",
-  summary: "sends a value to all consumers of a stream",
+  summary: "sends a value to the consumers of a stream",
   details: `
 VALUE is JSON. Without it, or with \`-\`, each line of standard input is a value.
 Consumers need time to discover a new producer, so the command first waits a second.
-It sends each value to all consumers, whatever they filter for, and prints which ones received it.
+It prints which consumers received the values. It cannot serve those with \`criteria\` or a custom \`codec\`.
 It waits for a slow consumer: without a limit, or up to \`--timeout\` if you pass it.
 After the last value, consumers have 5 seconds to take what is still in transit.
 
-Exit code 1: the stream has no consumers. 4: a slow consumer may miss values.`,
+Exit code 1: the stream has no consumer that it can serve. 4: a slow consumer may miss values.`,
   example: `mosaik send prices '{"symbol": "ACME", "cents": 1200}'`,
   usesNetwork: true,
   options: {
@@ -44,9 +50,11 @@ Exit code 1: the stream has no consumers. 4: a slow consumer may miss values.`,
       const options = { lagging: "wait", onlineWhen: { minimumOf: 1 } } as const;
       const producer = network.streams.produce(defineStream<unknown>(name), options);
       await network.clock.sleep(waitMs, { signal: call.signals.asked });
-      if (producer.consumers.length === 0) {
-        throw new CliFailure(EXIT.no, "no-consumer", "this stream has no consumers");
-      }
+      const causes = (network.streams as StreamRegistry).mismatchesOf(name).map((setting) => MISMATCH[setting]);
+      const skipped = causes.length === 0 ? undefined : `${causes.join("; ")}: send from your application instead`;
+      if (producer.consumers.length === 0)
+        throw new CliFailure(EXIT.no, "no-consumer", skipped ?? "this stream has no consumers");
+      if (skipped !== undefined) call.output.note(`mosaik: ${skipped}`);
       await sendAll(producer, values, call);
       const receivers = await received(producer, network, call);
       await closeOrFail(producer, call.signals.asked);

@@ -121,6 +121,16 @@ describe("mosaik send", () => {
     match(stderr, /may miss the last values/);
   });
 
+  it("names the `criteria` of a consumer as the reason why it gets no value", async () => {
+    const Tenants = defineStream<number, number, number>("tenants", { matches: (value, wanted) => value === wanted });
+    await using _filtered = service.streams.consume(Tenants, { criteria: 1 });
+    const alone = await mosaik(["send", "tenants", "1"], env);
+    await using plain = service.streams.consume(Tenants);
+    const mixed = await mosaik(["send", "tenants", "2"], env);
+    deepEqual([alone.exitCode, mixed.exitCode, await plain.receive()], [1, 0, 2]);
+    for (const { stderr } of [alone, mixed]) match(stderr, /a consumer with `criteria` gets no values/);
+  });
+
   it("exits with 1 if there is no consumer, and with 2 for invalid JSON", async () => {
     equal((await mosaik(["send", "unheard", "1", "--wait", "10ms"], env)).exitCode, 1);
     const { exitCode, stderr } = await mosaik(["send", "unheard", "hunter2"], env);
