@@ -18,7 +18,7 @@ export { type GroupRestore, placeBackup } from "./restore/place-backup.ts";
 export { readCollections } from "./restore/read-collections.ts";
 export { replaceAll, warnOfOtherGroups } from "./restore/replace-all.ts";
 export { type BackupInput, type RebuiltBackup, verifyAll } from "./restore/verify-all.ts";
-export { ExceptedGroups, type KnownGroups } from "./save/excepted-groups.ts";
+export { ExceptedGroups, exceptFilterOf, type KnownGroups } from "./save/excepted-groups.ts";
 export { ignoreClosed } from "./save/group-failure.ts";
 export { encodeManifest, MANIFEST_FILE, type Manifest, quoted } from "./save/manifest.ts";
 export { OmittedGroups } from "./save/omitted-groups.ts";

@@ -5,6 +5,9 @@ import { nodeNames } from "./node-names.ts";
 import { BackupError, RemoteBackup, type RemoteBackupOptions } from "./remote-backup.ts";
 import type { ReceivedReport, Surveyor } from "./survey.ts";
 
+/** @param group - has no name if that is hidden */
+export type GroupFilter = (group: { readonly id: string; readonly name?: string | undefined }) => boolean;
+
 export interface BackupNode {
   readonly name: string;
   /** The caller closes it. */
@@ -25,7 +28,7 @@ export interface BackupNode {
 export async function chooseBackupNode(
   surveyor: Surveyor,
   only: UniqueId | undefined,
-  { except = [], ...options }: RemoteBackupOptions & { readonly except?: readonly UniqueId[] },
+  { isExcepted, ...options }: RemoteBackupOptions & { readonly isExcepted?: GroupFilter },
 ): Promise<BackupNode> {
   const survey = await surveyor.poll();
   options.signal.throwIfAborted();
@@ -35,6 +38,8 @@ export async function chooseBackupNode(
   const addressed = groupsOf(reports.filter(({ id }) => surveyor.isAddressed(id)));
   const joined = only === undefined ? [...(addressed.size > 0 ? addressed : labels).keys()] : [only];
   if (joined.length === 0) throw new ReadError("not-read", "no node that answered has joined a group");
+  const groups = reports.flatMap((report) => report.groups);
+  const except = groups.filter((group) => isExcepted?.(group)).map(({ id }) => id);
   const wanted = joined.filter((id) => !except.includes(id));
   if (wanted.length === 0) throw new ReadError("not-read", "`--except` names every group");
   const otherGroups = [...labels].flatMap(([id, label]) =>

@@ -2,7 +2,7 @@ import { checkBootstrap } from "../discovery/index.ts";
 import { type Logger, type OneOrMore, realEnv, silentLogger } from "../env/index.ts";
 import { Identity, idOfName, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
-import { type BackupNode, chooseBackupNode } from "./choose-backup-node.ts";
+import { type BackupNode, chooseBackupNode, type GroupFilter } from "./choose-backup-node.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import { InspectionClient } from "./inspection-client.ts";
 import type { NodeSearch } from "./node-search.ts";
@@ -50,7 +50,7 @@ export interface OpenSurvey {
     group: string | undefined,
     secrets: OneOrMore<string> | undefined,
     limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
-    except: readonly string[],
+    isExcepted: GroupFilter,
   ): Promise<BackupNode>;
   close(): Promise<void>;
 }
@@ -84,11 +84,11 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     timerReader: (group, own) =>
       new TimerReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     recovery: (group, own) => new RemoteRecovery(env, surveyor, idOfName(id, group), secretsOf(own)[0]),
-    backup: (group, own, limit, except) =>
+    backup: (group, own, limit, isExcepted) =>
       chooseBackupNode(surveyor, group === undefined ? undefined : idOfName(id, group), {
         env,
         groupSecrets: secretsOf(own),
-        except: except.map((name) => idOfName(id, name)),
+        isExcepted,
         ...limit,
       }),
     close: () => inspector.close(),

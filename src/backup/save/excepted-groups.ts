@@ -8,6 +8,23 @@ export interface KnownGroups {
   readonly unjoinedStores?: readonly string[] | undefined;
 }
 
+/** Whether `--except` matches the name of a group. In a pattern, `*` stands for any text. */
+export function isExcepted(except: readonly string[] | undefined, name: string): boolean {
+  return (except ?? []).some((pattern) => {
+    const parts = pattern.split("*").map((part) => part.replace(/[$()+.?[\\\]^{|}]/g, "\\$&"));
+    return new RegExp(`^${parts.join(".*")}$`, "s").test(name);
+  });
+}
+
+/** Like `isExcepted`. If only a group's id is known, only its exact name matches. */
+export function exceptFilterOf(
+  network: string,
+  except: readonly string[],
+): (group: { readonly id: string; readonly name?: string | undefined }) => boolean {
+  const ids = new Set<string>(except.map((name) => idOfName(UniqueId.from(network), name)));
+  return ({ id, name }) => ids.has(id) || (name !== undefined && isExcepted(except, name));
+}
+
 /** The groups that `--except` names. An unknown one is only a warning, because the service may join it later. */
 export class ExceptedGroups {
   readonly names: readonly string[];
@@ -19,7 +36,7 @@ export class ExceptedGroups {
     this.#output = output;
   }
 
-  /** Warns of unknown names, the first time that `list` finds any open group. */
+  /** Warns of unknown names, but not patterns, the first time that `list` finds any open group. */
   async checkOnce(list: () => Promise<KnownGroups>): Promise<void> {
     if (this.#isChecked || this.names.length === 0) return;
     const { network, groups, unjoinedStores = [] } = await list();
@@ -27,7 +44,7 @@ export class ExceptedGroups {
     this.#isChecked = true;
     const idOf = (name: string): string => idOfName(UniqueId.from(network), name);
     const known = new Set([...groups.map(({ id, name = "" }) => id ?? idOf(name)), ...unjoinedStores]);
-    for (const name of this.names.filter((one) => !known.has(idOf(one))))
+    for (const name of this.names.filter((one) => !one.includes("*") && !known.has(idOf(one))))
       this.#output.note(`mosaik: \`--except\` names \`${name}\`, but the node has no such group: check its spelling`);
   }
 }

@@ -33,7 +33,7 @@ export interface Manifest {
   /** When the backup started, in ISO 8601. */
   readonly createdAt: string;
   readonly groups: readonly ManifestGroup[];
-  /** The groups that `--except` named, if any. */
+  /** The names and patterns of `--except`, if any. */
   readonly except?: readonly string[];
 }
 

@@ -2,6 +2,7 @@ import { unjoinedStoresText } from "../../groups/index.ts";
 import { idOfName, UniqueId } from "../../identity/index.ts";
 import type { BackupListing } from "../../operate/index.ts";
 import { EXIT, type Output } from "../../terminal/index.ts";
+import { isExcepted } from "./excepted-groups.ts";
 import type { BackupSource } from "./source.ts";
 
 /**
@@ -34,19 +35,20 @@ export class OmittedGroups {
 
   /** The exit code of a single backup, which has saved these groups. */
   exitCode(saved: readonly { readonly name: string }[]): number {
-    const lacking = new Set(this.#listed);
-    for (const name of [...this.#except, ...saved.map(({ name }) => name)]) lacking.delete(name);
+    const lacking = new Set([...this.#listed].filter((name) => !isExcepted(this.#except, name)));
+    for (const { name } of saved) lacking.delete(name);
     if (lacking.size === 0 && this.#unjoined.length === 0) return EXIT.done;
     this.#output.note("mosaik: the backup is incomplete, because it lacks closed groups that `--except` does not name");
     return EXIT.no;
   }
 
-  #check({ network, groups, unjoinedStores = [] }: BackupListing): void {
+  #check({ network, groups, unjoinedStores = [], unjoinedNames = [] }: BackupListing): void {
     const known = this.#known;
     this.#known = new Set(unjoinedStores);
     for (const { name } of groups) this.#listed.add(name);
     // A member that is still opening its store is in both lists.
     const names = [...this.#except, ...groups.map(({ name }) => name)];
+    for (const name of unjoinedNames) if (isExcepted(this.#except, name)) names.push(name);
     const covered = new Set<string>(names.map((name) => idOfName(UniqueId.from(network), name)));
     const ids = unjoinedStores.filter((id) => !covered.has(id));
     this.#unjoined = ids;

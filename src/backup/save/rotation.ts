@@ -6,6 +6,7 @@ import { existsSync, promises as files } from "node:fs";
 import { join } from "node:path";
 import { realFileSystem } from "../../storage/file/index.ts";
 import { writeWholeFile } from "../atomic-file.ts";
+import { isExcepted } from "./excepted-groups.ts";
 import { fallenGroups } from "./fallen-groups.ts";
 import { hasGroup, MANIFEST_FILE, type Manifest, parseManifest } from "./manifest.ts";
 import type { WrittenBackup } from "./write-folder.ts";
@@ -61,9 +62,11 @@ export async function rotate(
 
 /** Finds the last backup of each group that the new one lacks, unless `--except` names the group. */
 function findLastCopies(latestFirst: readonly StoredBackup[], written: WrittenBackup): RotatedBackup["lastCopies"] {
-  const seen = new Set([...written.groups.map(({ name }) => name), ...(written.except ?? [])]);
+  const seen = new Set(written.groups.map(({ name }) => name));
   return latestFirst.flatMap((backup) => {
-    const groups = backup.groups.map(({ name }) => name).filter((name) => !seen.has(name));
+    const groups = backup.groups
+      .map(({ name }) => name)
+      .filter((name) => !seen.has(name) && !isExcepted(written.except, name));
     for (const name of groups) seen.add(name);
     return groups.length > 0 ? [{ folder: backup.folder, groups }] : [];
   });

@@ -9,6 +9,7 @@ import type { Output } from "../../terminal/index.ts";
 import { CliFailure, EXIT, withProgress, wrongUsage } from "../../terminal/index.ts";
 import { writeAll, writeWholeFile } from "../atomic-file.ts";
 import { listContent } from "../destination/placeholders.ts";
+import { isExcepted } from "./excepted-groups.ts";
 import { withGroupFailures } from "./group-failure.ts";
 import {
   encodeManifest,
@@ -97,7 +98,7 @@ export async function listGroups(source: BackupSource, except: readonly string[]
   const { network, groups: joined } = await source.list();
   if (joined.length === 0)
     throw new CliFailure(EXIT.no, "no-group", "the node has joined no group, so there is nothing to back up");
-  const groups = joined.filter(({ name }) => !except.includes(name));
+  const groups = joined.filter(({ name }) => !isExcepted(except, name));
   if (groups.length === 0)
     throw new CliFailure(EXIT.no, "no-group", "`--except` names every group, so there is nothing to back up");
   return { network, groups };

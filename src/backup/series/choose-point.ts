@@ -2,6 +2,7 @@
 
 import type { Output } from "../../terminal/index.ts";
 import { CliFailure, EXIT, wrongUsage } from "../../terminal/index.ts";
+import { isExcepted } from "../save/excepted-groups.ts";
 import { fallenGroups } from "../save/fallen-groups.ts";
 import { hasGroup, quoted } from "../save/manifest.ts";
 import { describeRivals, findConflict, readOutline } from "./histories.ts";
@@ -105,7 +106,7 @@ async function warnOfEarlierPoints(
       warn(marked, `is further ahead in ${quoted(fallen)}, so the service may have restarted empty`);
   }
   for (const { group, id: lastId } of lastSeen) {
-    const last = backup.except?.includes(group) ? undefined : await series.findPoint(lastId);
+    const last = isExcepted(backup.except, group) ? undefined : await series.findPoint(lastId);
     if (last !== undefined) warn(last, `has \`${group}\`, which the chosen one lacks`);
   }
 }

@@ -4,6 +4,7 @@ import type { BackupGroup } from "../../operate/index.ts";
 import type { Output } from "../../terminal/index.ts";
 import { wrongUsage } from "../../terminal/index.ts";
 import type { Destination } from "../destination/destination.ts";
+import { isExcepted } from "../save/excepted-groups.ts";
 import { fallenGroups } from "../save/fallen-groups.ts";
 import { ignoreClosed } from "../save/group-failure.ts";
 import { hasGroup, MANIFEST_FILE, type Manifest } from "../save/manifest.ts";
@@ -138,7 +139,7 @@ export class SeriesWriter {
     const [series, latest] = [this.#series, this.#previous];
     if (series === undefined || latest === undefined || this.#roundsSinceListing > 0) return;
     // A service may join a group only on demand, so a missing group may still have data.
-    const neededIds = latest.lastSeen.filter(({ group }) => !except.includes(group)).map(({ id }) => id);
+    const neededIds = latest.lastSeen.filter(({ group }) => !isExcepted(except, group)).map(({ id }) => id);
     neededIds.push(...findConflict(this.#outline).neededIds, ...this.#newlyMarkedIds);
     // A default restore then takes the point before it, which a second command may have stored.
     if (latest.missing.length > 0) neededIds.push(...series.ids.filter((id) => id < latest.id).slice(-1));
@@ -269,7 +270,7 @@ export class SeriesWriter {
   async #markUnlisted(unlisted: PointContent["lastSeen"]): Promise<void> {
     const { except } = this.#options;
     const text = "This is the last backup of a group that is no longer joined. Delete this file to let it expire.\n";
-    for (const id of new Set(unlisted.filter(({ group }) => !except.includes(group)).map((one) => one.id)))
+    for (const id of new Set(unlisted.filter(({ group }) => !isExcepted(except, group)).map((one) => one.id)))
       await this.#mark(id, text);
   }
 
@@ -289,7 +290,7 @@ export class SeriesWriter {
   #reportStillMissing({ ids }: SeriesReader, { lastSeen, missing }: SeriesPoint): void {
     const { except, output } = this.#options;
     for (const { group, id } of lastSeen) {
-      if (missing.includes(group) || except.includes(group) || !ids.includes(id)) continue;
+      if (missing.includes(group) || isExcepted(except, group) || !ids.includes(id)) continue;
       const text = `this backup still lacks \`${group}\`, so the one from ${describePoint(id)} is kept`;
       const fix = "join the group when the service starts, or name it in `--except` to let that backup expire";
       output.note(`mosaik: ${text}: ${fix}`);
@@ -353,7 +354,7 @@ function findAbsentGroups(
   const gone = previous.backup.groups.map(({ name }) => name).filter((name) => !hasGroup(backup, name));
   const stillGone = previous.lastSeen.filter(({ group }) => !hasGroup(backup, group));
   return {
-    missing: gone.filter((name) => !backup.except?.includes(name)),
+    missing: gone.filter((name) => !isExcepted(backup.except, name)),
     lastSeen: [...stillGone, ...gone.map((group) => ({ group, id: previous.id }))],
   };
 }

@@ -1,5 +1,5 @@
 import type { BackupSource, ExceptedGroups, KnownGroups } from "../../backup/index.ts";
-import { ignoreClosed, warnOfClosedGroups } from "../../backup/index.ts";
+import { exceptFilterOf, ignoreClosed, warnOfClosedGroups } from "../../backup/index.ts";
 import { LIMITS, realEnv } from "../../env/index.ts";
 import type { BackupNode, ReadError } from "../../inspection/index.ts";
 import { CliFailure, EXIT } from "../../terminal/index.ts";
@@ -37,7 +37,8 @@ export async function withNetworkSource<T>(
     const choose = async (): Promise<BackupNode> => {
       const limits = { timeoutMs, signal: signals.asked };
       try {
-        node = await survey.backup(group, settings.readGroupSecrets(), limits, except?.names ?? []);
+        const isExcepted = exceptFilterOf(settings.requireNetwork(), except?.names ?? []);
+        node = await survey.backup(group, settings.readGroupSecrets(), limits, isExcepted);
         return node;
       } finally {
         // A misspelled name may be why no node was found.
@@ -56,6 +57,7 @@ export async function withNetworkSource<T>(
         network: settings.requireNetwork(),
         groups: backup.groups,
         unjoinedStores: backup.unjoinedStores,
+        unjoinedNames: backup.unjoinedNames,
       }),
       controlOutbox: (name, request) => backup.controlOutbox(name, request),
       read: (name) => backup.read(name),

@@ -6,7 +6,12 @@ const OPTIONS = {
   keep: { type: "string", value: "N", help: "with --all: add a dated subfolder, and keep the latest N" },
   every: { type: "string", value: "1m", help: "with --all: add to a series until stopped" },
   "keep-days": { type: "string", value: "7", help: "with --all: how long a series keeps backups" },
-  except: { type: "string", multiple: true, value: "GROUP", help: "with --all: leave out a group; may be repeated" },
+  except: {
+    type: "string",
+    multiple: true,
+    value: "GROUP",
+    help: "with --all: leave out a group, or 'game-*'; may be repeated",
+  },
   ...NETWORK_OPTIONS,
   ...OPERATOR_OPTIONS,
 } as const;

@@ -1,7 +1,7 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { DEPLOY_QUIET_MS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
-import type { StoredGroups } from "../../storage/index.ts";
+import type { GroupLabel, StoredGroups } from "../../storage/index.ts";
 import type { GroupMonitor } from "../driver/group-monitor.ts";
 
 /** An application joins its groups within this time after its node has started. */
@@ -33,6 +33,8 @@ export class UnjoinedStores {
   readonly #stores = new Map<UniqueId, "found" | "reported">();
   /** The last `discard` of each group, while it runs. These promises never reject. */
   readonly #discards = new Map<UniqueId, Promise<unknown>>();
+  /** The labels that were read, for as long as their stores are unjoined. */
+  readonly #labels = new Map<UniqueId, GroupLabel | undefined>();
   #isClosing = false;
 
   constructor(options: UnjoinedStoresOptions) {
@@ -42,6 +44,16 @@ export class UnjoinedStores {
   /** Includes the stores that were found at startup, and are not reported yet. */
   get ids(): readonly UniqueId[] {
     return [...this.#stores.keys()];
+  }
+
+  /** Reads the labels of those of these stores that have one. */
+  async labelsOf(ids: readonly UniqueId[]): Promise<readonly GroupLabel[]> {
+    for (const group of ids) {
+      if (this.#labels.has(group)) continue;
+      const label = await this.#options.stored?.readLabel?.(group);
+      if (this.#stores.has(group)) this.#labels.set(group, label);
+    }
+    return ids.flatMap((group) => this.#labels.get(group) ?? []);
   }
 
   /** Lists the data directory. Call it before the node listens, so that its first entry is complete. */
@@ -76,6 +88,7 @@ export class UnjoinedStores {
 
   /** A member has opened the store and advertises the group, or the store was discarded. */
   remove(group: UniqueId): void {
+    this.#labels.delete(group);
     if (this.#stores.delete(group)) this.#publish();
   }
 
@@ -128,7 +141,7 @@ export class UnjoinedStores {
 }
 
 /**
- * Has only ids, because a group's name may be hidden, and a store does not record it.
+ * Has only ids, because a group's name may be hidden, and a store need not record it.
  *
  * @param count - may exceed the ids that are given
  */

@@ -9,7 +9,10 @@ import type { Ticker } from "./ticker.ts";
 const SLOW_OPENING_MS = 250;
 
 interface MemberStart {
-  readonly member: Pick<GroupMember, "connections" | "diskSpace" | "events" | "formation" | "shutdown" | "store">;
+  readonly member: Pick<
+    GroupMember,
+    "connections" | "diskSpace" | "events" | "formation" | "isHidden" | "shutdown" | "store"
+  >;
   readonly options: MemberOptions;
   readonly scope: Scope;
   readonly ticker: Pick<Ticker, "restart">;
@@ -38,6 +41,11 @@ export async function startMember(start: MemberStart): Promise<void> {
   } catch (cause) {
     return member.shutdown.onStorageFailure(cause);
   }
+  const labeling = options.storage.stored?.writeLabel?.(options.groupId, {
+    name: options.name,
+    isHidden: member.isHidden,
+  });
+  if (labeling !== undefined) await labeling;
   member.store.onOpened(storage);
   member.events.recordStore(storage);
   if (scope.isClosed) return storage.close();

@@ -106,7 +106,7 @@ export class BackupSession {
       if (revision !== undefined) this.#fetched.add(joined.member);
       return { revision };
     }
-    if (step === "describe") return { ...backups.describe(joined), ...this.#describeNodeOnce() };
+    if (step === "describe") return { ...backups.describe(joined), ...(await this.#describeNodeOnce()) };
     this.end();
     if (step === "start") {
       backups.checkClient(joined, knowsEmits);
@@ -121,10 +121,12 @@ export class BackupSession {
   }
 
   /** The list may be long, and a client asks for the description of each group. */
-  #describeNodeOnce(): object {
-    const ids = this.#isNodeDescribed ? [] : this.#node.groups.unjoinedStores.ids;
+  async #describeNodeOnce(): Promise<object> {
+    const { unjoinedStores } = this.#node.groups;
+    const ids = this.#isNodeDescribed ? [] : unjoinedStores.ids.slice(0, LIMITS.entryUnjoinedStoresMax);
     this.#isNodeDescribed = true;
-    return ids.length === 0 ? {} : { unjoinedStores: ids.slice(0, LIMITS.entryUnjoinedStoresMax) };
+    const names = (await unjoinedStores.labelsOf(ids)).flatMap(({ name, isHidden }) => (isHidden ? [] : [name]));
+    return { ...(ids.length > 0 && { unjoinedStores: ids }), ...(names.length > 0 && { unjoinedNames: names }) };
   }
 
   async #readChunk({ member }: JoinedMember): Promise<Iterable<Uint8Array>> {
