@@ -1,14 +1,13 @@
 // The HTTP side of the shop: sessions, the rate limit, routes and live updates.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { finished, Readable } from "node:stream";
 import cookie from "@fastify/cookie";
 import rateLimit from "@fastify/rate-limit";
 import session from "@fastify/session";
 import Fastify, { type FastifyInstance, type FastifyRequest } from "fastify";
-import { MosaikError, type Network } from "mosaik";
+import type { Network } from "mosaik";
 import { fastifyRateLimitStore, sessionStore } from "mosaik/adapters";
-import { closeServer, handler } from "mosaik/http";
+import { closeServer, eventStream, handler } from "mosaik/http";
 import { handleError } from "./errors.ts";
 import { OrderChanges, type Shop } from "./shop.ts";
 
@@ -53,7 +52,7 @@ export async function buildApp(network: Network, shop: Shop, options: AppOptions
 
   addRoutes(app, shop);
   addLiveUpdates(app, network);
-  // Register this plugin last, so that its hook runs after those that end event streams.
+  // Register this plugin last, so that its hook runs after those of other plugins.
   app.register(async (last) => {
     last.addHook("preClose", () => closeServer(app.server, { timeoutMs: 8_000 })); // Fastify fails a hook after 10 s
   });
@@ -80,22 +79,10 @@ function addRoutes(app: FastifyInstance, shop: Shop): void {
 }
 
 function addLiveUpdates(app: FastifyInstance, network: Network): void {
-  // The event streams have their own handle, so that the last requests and jobs can still publish after it has closed.
   const changes = network.topics.open(OrderChanges);
-  app.addHook("preClose", () => changes.close()); // ends the event streams, which `closeServer` would wait for
-
-  app.get("/events", async (request, reply) => {
-    const subscription = await changes.subscribe(customerOf(request), { lossNotices: true }).catch((error) => {
-      // A browser reconnects after a stream has ended, but not after an error status.
-      if (!MosaikError.is(error, "closed")) throw error;
-    });
-    finished(reply.raw, () => void subscription?.close()); // even if the browser has already left
-    async function* events(): AsyncGenerator<string> {
-      yield "data: connected\n\n";
-      for await (const _ of subscription ?? []) yield "data: changed\n\n";
-    }
-    reply.headers({ "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" });
-    return reply.send(Readable.from(events()));
+  app.get("/events", async (request) => {
+    const subscription = await changes.subscribe(customerOf(request), { lossNotices: true });
+    return eventStream(subscription, () => "changed");
   });
 }
 

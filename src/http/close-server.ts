@@ -2,7 +2,8 @@ import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node
 import type { Http2Stream } from "node:http2";
 import type { Server } from "node:net";
 import { checkOptions, checkTimeout, closeTimeoutOf, type Env, endsWithin, realEnv, wrongCall } from "../env/index.ts";
-import { connectionsOf, type HttpConnection, isHttp2, sessionOf } from "./connections.ts";
+import { connectionsOf, type HttpConnection, isHttp2, sentHeaderOf, sessionOf } from "./connections.ts";
+import { endEventStream, STREAM_ID_HEADER } from "./event-stream.ts";
 
 const TIMEOUT_MS = 10_000;
 /** A request that is already on its way arrives within this time, so an idle connection stays open that long. */
@@ -22,8 +23,8 @@ type AnyServer = Server & Partial<Pick<HttpServer, "closeAllConnections" | "clos
  * Closes an HTTP, HTTPS or HTTP/2 server gracefully, and resolves once its last connection has closed.
  *
  * The server stops listening, and answers the requests in flight with `Connection: close`. An idle connection gets half
- * a second for one last request. HTTP/2 clients get GOAWAY. Event streams and WebSockets stay open until the timeout,
- * so end them yourself.
+ * a second for one last request. HTTP/2 clients get GOAWAY, and each `eventStream` of this server ends. Other event
+ * streams and WebSockets stay open until the timeout, so end them yourself.
  *
  * @example
  * const server = createServer(handler(network)).listen(9090);
@@ -95,6 +96,8 @@ async function drain(env: Env, server: AnyServer, endUs: number): Promise<void> 
   const closed = Promise.all([stopListening(server), ...closes]);
   while (leftMs() > 0) {
     const connections = connectionsOf(server);
+    // A request in flight may still open a stream, so this is repeated.
+    for (const id of connections.flatMap((one) => sentHeaderOf(one, STREAM_ID_HEADER))) endEventStream(id);
     const idle = connections
       .filter((connection) => isIdle(connection) || UNUSED.has(connection))
       .map((connection) => ({ connection, bytes: connection.bytesRead }));

@@ -1,5 +1,5 @@
 import type { ServerResponse } from "node:http";
-import type { Http2Session } from "node:http2";
+import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { tlsSocketsOf } from "./tls-sockets.ts";
 
@@ -32,7 +32,23 @@ export function sessionOf(connection: HttpConnection): Http2Session | undefined 
   return fields.find((field) => typeof field?.goaway === "function");
 }
 
-function hiddenField<T>(server: Server, name: string): T | undefined {
-  const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === name);
-  return key && Reflect.get(server, key);
+/**
+ * The values of a header in the responses that a connection is sending. `getHeader` lacks the headers that were passed
+ * only to `writeHead`, and a session does not list its streams, so this also reads undocumented fields.
+ *
+ * @param name - in lower case
+ */
+export function sentHeaderOf(connection: HttpConnection, name: string): string[] {
+  const response = connection._httpMessage;
+  const lines = String(Reflect.get(Object(response), "_header")).split("\r\n");
+  const written = lines.find((line) => line.toLowerCase().startsWith(`${name}: `))?.slice(name.length + 2);
+  const session = response ? undefined : sessionOf(connection);
+  const streams = session && hiddenField<{ streams?: Map<number, ServerHttp2Stream> }>(session, "state")?.streams;
+  const ofStreams = Array.from(streams?.values() ?? [], ({ sentHeaders }) => sentHeaders?.[name]);
+  return [response?.getHeader(name) ?? written, ...ofStreams].flatMap((value) => (value ? String(value) : []));
+}
+
+function hiddenField<T>(owner: object, name: string): T | undefined {
+  const key = Object.getOwnPropertySymbols(owner).find(({ description }) => description === name);
+  return key && Reflect.get(owner, key);
 }

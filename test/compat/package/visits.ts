@@ -18,8 +18,8 @@ export async function checkVisits(three: Three, paths: Paths): Promise<void> {
   // Without it, nginx holds the events back.
   equal(abandoned.headers.get("x-accel-buffering"), "no");
   await abandoned.body?.cancel();
-  const ending = await openEventStream(leaving.url + paths.events, "data: connected");
-  const continuing = await openEventStream(staying.url + paths.events, "data: connected");
+  const ending = await openEventStream(leaving.url + paths.events, ":\n\n");
+  const continuing = await openEventStream(staying.url + paths.events, ":\n\n");
   for (const [at, { url }] of three.entries())
     deepEqual(JSON.parse(await read(url + paths.visits)), { visits: at + 1 });
   await until(async () => ending.text.includes("data: 3"));

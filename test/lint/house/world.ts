@@ -124,6 +124,11 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/(http\/handler|gateway\/(node-http|server-shutdown))\.ts$/, names: names("node:http") },
   // Closes the application's real server, whose connections only the process can list.
   { path: /^src\/http\/(close-server|connections)\.ts$/, names: names("node:http node:http2 node:net process") },
+  // Sends events to a response of the application's real server.
+  {
+    path: /^src\/http\/event-stream\.ts$/,
+    names: names("node:http node:stream node:stream/promises node:stream/web setTimeout clearTimeout"),
+  },
   { path: /^src\/http\/tls-sockets\.ts$/, names: names("node:net node:vm") },
   // Packages that use a store say by dates when something ends.
   { path: /^src\/adapters\//, names: names("Date") },

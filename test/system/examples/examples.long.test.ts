@@ -142,7 +142,7 @@ describe("the examples run as they are", () => {
     await Promise.all(orders.map((order) => once(order, "continue")));
     const events = await send(`${url}/events`, cookie);
     child.kill("SIGTERM");
-    equal(await events.text(), "data: connected\n\n"); // rejects if the connection is destroyed instead
+    equal(await events.text(), ":\n\n"); // rejects if the connection is destroyed instead
     // If only the shutdown's time limit closed the first connection, it would also destroy the second.
     for (const order of orders) {
       const [response] = (await once(order.end('{"item":"tea"}'), "response")) as [IncomingMessage];

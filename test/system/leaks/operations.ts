@@ -147,6 +147,7 @@ export function jobsAndCommands({ group, jobs, counter, signal }: Service): Oper
       await own.clear();
     },
     "command and query": () => counter.execute("add", { signal }).then(() => counter.query("count", { signal })),
+    "live query": () => readFirst(counter.subscribe("count", { signal })),
     "command is rejected": (n) => rejects(counter.execute({ reject: n }), { code: "command-rejected" }),
     "command throws": (n) => rejects(counter.execute({ fail: n }), { code: "command-failed" }),
     "command is aborted": () => abortSoon((signal) => counter.execute("add", { signal })),
