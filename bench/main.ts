@@ -39,6 +39,7 @@ import { idle } from "./idle.ts";
 import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
 import { jobs } from "./jobs.ts";
+import { liveQueries, NO_READERS, WATCH } from "./live-queries.ts";
 import { lone } from "./lone.ts";
 import { machineSize } from "./machine-size.ts";
 import {
@@ -76,6 +77,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["group-memory", { run: groupMemory, peers: [RAW_TLS], takesBuild: true }],
   ["group-durable", { run: groupDurable, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
   ["reads", { run: reads, peers: [ETCD_GO, ETCD, RAW_TLS], takesBuild: true }],
+  ["live-queries", { run: liveQueries, peers: [NO_READERS, WATCH] }],
   ["regions", { run: regions, peers: [ETCD_GO], takesBuild: true }],
   ["catch-up", { run: catchUp, peers: [RAW_TLS] }],
   ["snapshot", { run: snapshot, peers: [RAW_TLS] }],
