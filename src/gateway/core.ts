@@ -157,11 +157,10 @@ export class GatewayCore {
     const { host, machines } = this.#requireParts();
     let servedCount = 0;
     for (let index = 0; index < calls.length; index++) {
-      const [name, method] = calls[index] as RemoteCall;
+      const [name] = calls[index] as RemoteCall;
       const [ofMachine, error] = [machines.outcomesOf(name), errorAt(index)];
       if (error === undefined && ofMachine === undefined) servedCount++;
       else if (error === undefined) ofMachine?.onSuccess(beginUs);
-      else if (ofMachine !== undefined && method === "query") ofMachine.onQueryError(beginUs, error);
       else (ofMachine ?? host.outcomes)?.onError(beginUs, error);
     }
     if (servedCount > 0) host.outcomes?.onSuccess(beginUs, servedCount);

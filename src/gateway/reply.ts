@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import type { RemoteAnswer } from "../collections/remote/index.ts";
-import { isError, isRejection, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
+import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
 import { tagged } from "../typed-json/index.ts";
 import { gatewayFull, type OpenRequest } from "./open-request.ts";
 import type { RemoteRequest } from "./request.ts";
@@ -162,12 +162,6 @@ function taggedDetailsOf(error: MosaikError): unknown {
 
 /** A client needs to know only two codes to decide whether another gateway may do better. */
 export function forClient(error: unknown): MosaikError {
-  // From a query. Clients rely on this code, which a query's other errors have too.
-  if (isRejection(error)) {
-    const { reason, data } = error;
-    const init = { details: { option: "input", reason }, hidden: { data } };
-    return mosaikError("bad-option", `the call was rejected: ${reason}`, init);
-  }
   // The views, schemas and codecs throw plain errors for values of the wrong type.
   if (!MosaikError.is(error))
     return wrongCall(
@@ -182,11 +176,9 @@ export function forClient(error: unknown): MosaikError {
 }
 
 function detailsOf(error: MosaikError): object {
-  if (MosaikError.is(error, "bad-option")) {
-    const { option, reason, data } = error.details;
-    return { option: shortened(option), ...(reason !== undefined && { reason, data }) };
-  }
-  if (MosaikError.is(error, "command-rejected")) return { reason: error.details.reason, data: error.details.data };
+  if (MosaikError.is(error, "bad-option")) return { option: shortened(error.details.option) };
+  if (MosaikError.is(error, "command-rejected", "query-rejected"))
+    return { reason: error.details.reason, data: error.details.data };
   // A path or a receipt means something only on this host.
   if (MosaikError.is(error, "storage-full", "outcome-unknown")) return {};
   if (!MosaikError.is(error, "schema-rejected")) return { ...error.details };

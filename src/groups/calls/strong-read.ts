@@ -51,7 +51,7 @@ export class StrongRead<T> implements ReadWaiter {
         call.outcomes?.onSuccess(call.beginUs);
         return answered;
       } catch (cause) {
-        call.outcomes?.onQueryError(call.beginUs, cause, signal);
+        call.outcomes?.onError(call.beginUs, cause, signal);
         return this.#rethrow(cause);
       }
     }, this.#rethrow);

@@ -92,6 +92,16 @@ export function tagOf(command: unknown): string | undefined {
 }
 
 /**
+ * Returns a function that names a class's command in events, errors and traces. A name that is not listed may be the
+ * application's data, so such a command is called `apply`.
+ */
+export function commandNamer(listed: readonly string[]): (command: unknown) => string {
+  if (listed.length === 0) return () => "apply";
+  const names = new Map<string | undefined, string>(listed.map((name) => [name, name]));
+  return (command) => names.get(tagOf(command)) ?? "apply";
+}
+
+/**
  * Rejects a command whose name is not in the list, or is where `tagOf` does not look, because the group would send it
  * to members that lack it.
  *

@@ -1,4 +1,4 @@
-import { type ErrorCode, isRejection, MosaikError } from "../../env/index.ts";
+import { type ErrorCode, MosaikError } from "../../env/index.ts";
 
 /**
  * The errors that count as failures of a group. The others are a `Rejection`, a close, the timeout of a call that is
@@ -15,10 +15,10 @@ const FAILURES = [
   "machine-failed",
   "command-failed",
   "command-unsupported",
+  "query-failed",
 ] as const satisfies readonly ErrorCode[];
 
-/** The error of a query that throws has no code, so it counts as `query-failed`. */
-export type FailureCode = (typeof FAILURES)[number] | "query-failed";
+export type FailureCode = (typeof FAILURES)[number];
 
 const WINDOW_US = 60_000_000;
 const SLOT_US = 5_000_000;
@@ -107,12 +107,6 @@ export class CallOutcomes {
   excuse<E>(error: E): E {
     if (MosaikError.is(error)) this.#excused.add(error);
     return error;
-  }
-
-  /** Like `onError`. A state machine's query passes on whatever it throws. */
-  onQueryError(beginUs: number | undefined, error: unknown, signal?: AbortSignal): void {
-    if (MosaikError.is(error) || isRejection(error)) this.onError(beginUs, error, signal);
-    else this.#addError(beginUs, "query-failed", signal);
   }
 
   #addError(beginUs: number | undefined, code: FailureCode | undefined, signal: AbortSignal | undefined): void {

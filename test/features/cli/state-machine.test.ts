@@ -113,11 +113,11 @@ describe("`mosaik query` and `mosaik execute`", () => {
     deepEqual([crashed.exitCode, broken.exitCode], [1, 1]);
   });
 
-  it("print the reason and data of a query's rejection, whose code stays `bad-option`", async () => {
+  it("print the reason and data of a query's rejection", async () => {
     const { exitCode, stderr } = await run("query", "hidden");
     deepEqual([exitCode, stderr], [1, 'mosaik: `till` rejected it: secret {"until":2030}\n']);
     const { error } = JSON.parse((await run("query", "hidden", "--json")).stdout);
-    deepEqual([error.code, error.reason, error.data], ["bad-option", "secret", { until: 2030 }]);
+    deepEqual([error.code, error.reason, error.data], ["query-rejected", "secret", { until: 2030 }]);
     equal((await run("query", "opaque")).stderr, "mosaik: `till` rejected it: opaque\n");
   });
 
