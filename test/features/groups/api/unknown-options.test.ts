@@ -19,7 +19,7 @@ scenario(
   async (nodes) => {
     const network = await nodes.start("ada");
     const group = network.groups.join("counter", { machine: Counter, expect: 1 });
-    const { execute, executeMany, feed, feedMany, query, watch, when, close } = group;
+    const { execute, executeMany, feed, feedMany, query, subscribe, watch, when, close } = group;
     await expectEachRejected({
       "group.when.online": () => when.online(ODD),
       "group.execute": () => execute({ add: 1 }, ODD),
@@ -28,6 +28,7 @@ scenario(
       "group.feedMany": () => feedMany([{ add: 1 }], ODD),
       "group.query": () => query("value", ODD),
       "group.when.reaches": () => when.reaches(1, ODD),
+      "group.subscribe": () => subscribe("value", ODD),
       "group.watch": () => watch(ODD),
       "group.export": () => group.export(ODD),
       "group.whileLeader": () => group.whileLeader(() => {}, ODD),
