@@ -18,11 +18,11 @@ import { DEFAULT_SETTINGS, makeSettings } from "./settings.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 
-/** The events of a node about one peer: their types, and their times in virtual milliseconds. */
+/** The events of a node about one peer: their types, and their times in whole milliseconds, as discovery counts. */
 function record(bench: Bench, node: TestNode, of: TestNode): { type: string; atMs: number }[] {
   const seen: { type: string; atMs: number }[] = [];
   node.directory.onChange(({ type, entry }) => {
-    if (entry.id === of.id) seen.push({ type, atMs: bench.nowMs });
+    if (entry.id === of.id) seen.push({ type, atMs: Math.floor(bench.nowMs) });
   });
   return seen;
 }
