@@ -22,6 +22,8 @@ interface Reader {
   /** The same subscription with room for one message. It is read only at the end. */
   readonly slow: Subscription<TopicMessage<number>>;
   readonly got: readonly TopicMessage<number>[];
+  /** For each value, the length of `got` when it was published. */
+  readonly gotBefore: Map<number, number>;
   isOpen: boolean;
 }
 
@@ -40,18 +42,29 @@ function hasSkipped(reader: Reader, published: readonly Published[]): boolean {
   });
 }
 
-/** Each publisher's messages arrive in order, and each gap is reported. Returns the number of gaps. */
+/**
+ * Each publisher's messages arrive in order. A loss is reported after it has happened, by a message of any publisher,
+ * and at the latest by the next one of the same publisher. Returns the number of gaps.
+ */
 function checkReader(reader: Reader, published: readonly Published[], publishers: readonly PeerId[]): number {
   let gaps = 0;
   for (const from of publishers) {
     const wanted = published.filter((one) => one.from === from && matches(reader, one.channel));
     let next = 0;
-    for (const { channel, value, missed } of reader.got.filter((message) => message.from === from)) {
+    for (const [index, message] of reader.got.entries()) {
+      if (message.from !== from) continue;
+      const { channel, value } = message;
       const at = wanted.indexOf(published[value] as Published, next);
       equal(wanted[at]?.channel, channel, `${value} is out of order, or was not published for this reader`);
-      const hasGap = at > next && (wanted[at - 1] as Published).value >= reader.since;
-      ok(!hasGap || missed > 0, `messages before ${value} were lost and not reported`);
-      if (hasGap) gaps++;
+      const lastLost = at > next ? (wanted[at - 1] as Published).value : -1;
+      if (lastLost >= reader.since) {
+        const later = reader.got.slice(reader.gotBefore.get(lastLost), index + 1);
+        ok(
+          later.some(({ missed }) => missed > 0),
+          `messages before ${value} were lost and not reported`,
+        );
+        gaps++;
+      }
       next = at + 1;
     }
     if (reader.isOpen) equal(next, wanted.length, "the last message did not arrive after the faults had ended");
@@ -93,6 +106,7 @@ class Scenario {
   async publish(node: SimulatedNode, channel: string): Promise<void> {
     const value = this.published.length;
     this.published.push({ from: node.peerId, channel, value });
+    for (const { got, gotBefore } of this.readers) gotBefore.set(value, got.length);
     const topic = this.topicOf(node);
     const [mayWait, startUs] = [!this.#hasPublished.has(topic), this.#sim.world.nowUs];
     await topic.publish(channel, value);
@@ -105,7 +119,8 @@ class Scenario {
     const { subscribe } = this.topicOf(node);
     const [subscription, slow] = await Promise.all([subscribe(selector), subscribe(selector, { maxQueued: 1 })]);
     const since = this.published.length;
-    this.readers.push({ node, selector, since, subscription, slow, got: collect(subscription), isOpen: true });
+    const got = collect(subscription);
+    this.readers.push({ node, selector, since, subscription, slow, got, gotBefore: new Map(), isOpen: true });
   }
 
   unsubscribe(node: SimulatedNode): void {
