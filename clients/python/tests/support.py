@@ -118,7 +118,22 @@ class _Handler(BaseHTTPRequestHandler):
                 self.wfile.write(body)
 
 
-class ServerTest(unittest.TestCase):
+class ClientTest(unittest.TestCase):
+    urls: list[str]
+
+    def connect(self, *urls: str, timeout: float = 10) -> Client:
+        client = Client(urls, TOKEN, timeout=timeout)
+        self.addCleanup(client.close)
+        return client
+
+    def proxy(self) -> Proxy:
+        proxy = Proxy(self.urls[0])
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        return proxy
+
+
+class ServerTest(ClientTest):
     """The tests of a class share their servers, and each starts with an empty map."""
 
     server_count = 1
@@ -138,17 +153,6 @@ class ServerTest(unittest.TestCase):
         self.shop = self.connect(*self.urls, timeout=40)
         self.stock = self.shop.map("stock")
         self.stock.clear()
-
-    def connect(self, *urls: str, timeout: float = 10) -> Client:
-        client = Client(urls, TOKEN, timeout=timeout)
-        self.addCleanup(client.close)
-        return client
-
-    def proxy(self) -> Proxy:
-        proxy = Proxy(self.urls[0])
-        self.addCleanup(proxy.server_close)
-        self.addCleanup(proxy.shutdown)
-        return proxy
 
     def spawn(self, code: str) -> "subprocess.Popen[str]":
         """Runs a program in which `shop` is a client."""

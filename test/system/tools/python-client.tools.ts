@@ -18,6 +18,8 @@ describe("the Python client", { concurrency: true, timeout: 180_000 }, () => {
   const installed = mkdtempSync(join(tmpdir(), "mosaik-python-"));
   const server = program("src/cli/index.ts");
   const SERVER_COMMAND = JSON.stringify([process.execPath, ...server.options, server.path]);
+  const till = program("test/system/tools/clients/till-server.ts");
+  const TILL_COMMAND = JSON.stringify([process.execPath, ...till.options, till.path]);
   const children = new Children();
 
   async function run(args: readonly string[], cwd = PACKAGE, more: NodeJS.ProcessEnv = {}): Promise<void> {
@@ -45,5 +47,5 @@ describe("the Python client", { concurrency: true, timeout: 180_000 }, () => {
 
   for (const file of readdirSync(join(PACKAGE, "tests")).filter((name) => name.startsWith("test_")))
     it(`passes ${file}`, () =>
-      run(["unittest", file], join(PACKAGE, "tests"), { PYTHONPATH: installed, SERVER_COMMAND }));
+      run(["unittest", file], join(PACKAGE, "tests"), { PYTHONPATH: installed, SERVER_COMMAND, TILL_COMMAND }));
 });

@@ -1,9 +1,10 @@
-"""Replicated maps, locks and job queues, through a mosaik gateway. Start with `Client`."""
+"""Replicated maps, locks, job queues and state machines, through a mosaik gateway. Start with `Client`."""
 
 from ._client import Client
 from ._collections import DELETE, Cell, Entry, List, Map
 from ._errors import LeaseLost, MosaikError, OutcomeUnknown
 from ._locks import Lease, Locks
+from ._machine import Machine
 from ._queue import Queue
 from ._transaction import Transaction
 from ._values import BigInt, Opaque
@@ -22,6 +23,7 @@ __all__ = [
     "LeaseLost",
     "List",
     "Locks",
+    "Machine",
     "Map",
     "MosaikError",
     "Opaque",

@@ -10,6 +10,7 @@ from ._collections import Cell, List, Map
 from ._connection import Connection
 from ._gateway import Gateway
 from ._locks import Lease, Locks
+from ._machine import Machine
 from ._queue import Queue
 from ._transaction import Transaction, transact
 
@@ -59,6 +60,10 @@ class Client(AbstractContextManager["Client"]):
 
     def queue(self, name: str) -> Queue[Any]:
         return Queue(self._connection, name)
+
+    def machine(self, name: str) -> Machine:
+        """Opens a group with a custom state machine, which the gateway must list in `machines`."""
+        return Machine(self._connection, name)
 
     def transaction(self, run: Callable[[Transaction], R], *, lease: Lease | None = None) -> R:
         """Applies what `run` writes to its argument atomically, and returns its result.
