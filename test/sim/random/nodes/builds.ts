@@ -57,6 +57,8 @@ export function drawBuilds(
 export class Builds {
   /** Returns the state machine that a node gets by mistake, if any. */
   substitute: ((node: SimulatedNode) => AnyMachine | undefined) | undefined;
+  /** Only in half of the runs, because a state machine without keys takes a shorter path. */
+  readonly keepsKeys: boolean;
   readonly #random: SeededRandom;
   readonly #plan: BuildPlan;
   readonly #running = new Map<string, Release>();
@@ -68,6 +70,7 @@ export class Builds {
   constructor(random: SeededRandom, plan: BuildPlan) {
     this.#random = random;
     this.#plan = plan;
+    this.keepsKeys = random.fork("keys").chance(1, 2);
   }
 
   /** The release of the last deploy that began. */
@@ -104,6 +107,7 @@ export class Builds {
     this.#running.set(name, this.release);
     return workloadMachine({
       ...this.release,
+      keepsKeys: this.keepsKeys,
       isFrail: (input) => isWeak && random.fork(input).chance(1, 2),
       isDrifting: () => this.#drifting?.name === name,
     });

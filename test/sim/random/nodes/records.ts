@@ -4,9 +4,20 @@ import { RunViolation } from "../../invariants/index.ts";
 import { checkLinearizability } from "../../linearizability/checker.ts";
 import { History } from "../../linearizability/history.ts";
 import { checkExactlyOnce } from "./exactly-once.ts";
+import type { Problem } from "./workload-machine.ts";
+
+/** A `count` whose id is also its idempotency key. */
+export interface KeyedCall {
+  readonly id: string;
+  readonly problem: Problem | undefined;
+  /** The attempts that may have had an effect, including the open ones. */
+  arrivals: number;
+}
 
 /** The outcomes of the counted ids, and the number of operations by outcome. */
 export class Ledger {
+  /** The calls that any client may repeat, oldest first. */
+  readonly keyed: KeyedCall[] = [];
   readonly acknowledged = new Set<string>();
   readonly unknown = new Set<string>();
   ok = 0;

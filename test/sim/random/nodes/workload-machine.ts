@@ -19,11 +19,16 @@ export interface Release {
 
 /** The machine as one process runs it. */
 export interface Build extends Release {
+  /** It has the option `idempotency`. */
+  readonly keepsKeys?: boolean;
   /** Called for each `frail` command. True if it throws. */
   readonly isFrail: (input: string) => boolean;
   /** Called for each `note` command. True if it counts for two. */
   readonly isDrifting: () => boolean;
 }
+
+/** No key expires in a run. */
+export const IDEMPOTENCY = { keepMs: 366 * 86_400_000 };
 
 interface WorkloadState {
   readonly registers: { [key: string]: unknown };
@@ -40,7 +45,7 @@ interface Flawed {
 }
 
 /** The machine that random runs replicate: registers, lists, and a counter of ids that are used once. */
-export function workloadMachine({ isMended, isFrail, isDrifting, version }: Build) {
+export function workloadMachine({ isMended, isFrail, isDrifting, version, keepsKeys }: Build) {
   const breakDown = (problem: Problem | undefined, input: unknown): void => {
     const isBroken =
       problem === "always" || (problem === "former" && !isMended) || (problem === "frail" && isFrail(`${input}`));
@@ -56,6 +61,7 @@ export function workloadMachine({ isMended, isFrail, isDrifting, version }: Buil
   };
   const machine = defineMachine("workload", {
     version,
+    idempotency: keepsKeys === true ? IDEMPOTENCY : undefined,
     state: (): WorkloadState => ({ registers: {}, lists: {}, counts: {} }),
     commands: {
       write: ({ registers }, { key, value, problem }: Flawed & { key: string; value: number }) => {

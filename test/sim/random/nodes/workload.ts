@@ -4,7 +4,7 @@ import type { SimulatedNode, Simulation } from "../../../../src/sim/simulation.t
 import { RunViolation } from "../../invariants/index.ts";
 import type { OperationEnd } from "../../linearizability/history.ts";
 import type { Builds } from "./builds.ts";
-import type { Record } from "./records.ts";
+import type { KeyedCall, Record } from "./records.ts";
 import type { PendingCalls } from "./waits.ts";
 import type { Problem, workloadMachine } from "./workload-machine.ts";
 
@@ -111,6 +111,7 @@ export class Client {
   #operate(record: Record): Promise<void> {
     const key =
       this.#random.below(KEYS_AT_ONCE) + KEYS_AT_ONCE * Math.floor(this.#simulation.world.nowUs / KEYS_LIVE_US);
+    if (this.#builds?.keepsKeys === true && this.#random.chance(1, 3)) return this.#countWithKey(record);
     const dice = this.#random.below(100);
     if (dice < 25) return this.#read(record, `r${key}`, "register");
     if (dice < 40) return this.#read(record, `l${key}`, "list");
@@ -171,6 +172,37 @@ export class Client {
     return this.#insist(record, call, { isCounted: true });
   }
 
+  /** Makes a new keyed call, or repeats one of any client, which may be old, in flight, or of unknown outcome. */
+  async #countWithKey(record: Record): Promise<void> {
+    const { keyed, acknowledged, unknown } = record.ledger;
+    const isRepeat = keyed.length > 0 && this.#random.chance(2, 3);
+    const entry: KeyedCall = isRepeat
+      ? this.#random.pick(this.#random.chance(1, 2) ? keyed : keyed.slice(-3))
+      : { id: `${this.#id}-${this.#unique()}`, problem: this.#builds?.drawFlaw(this.#random, true), arrivals: 0 };
+    const { id, problem } = entry;
+    // A command that may throw runs again until it has succeeded, and the disputes of a run are limited.
+    if (!isRepeat && problem === undefined) keyed.push(entry);
+    const wasAcknowledged = acknowledged.has(id);
+    if (!wasAcknowledged) unknown.add(id);
+    entry.arrivals++;
+    const end: OperationEnd = {
+      ok: (times) => {
+        if (times !== 1) throw new RunViolation("exactly-once", `${this.#node.name}: key ${id} counted ${times} times`);
+        if (this.#builds?.isPromised(problem) === false) return;
+        if (!isRepeat && problem !== undefined) keyed.push(entry);
+        unknown.delete(id);
+        acknowledged.add(id);
+      },
+      fail: () => --entry.arrivals === 0 && unknown.delete(id),
+      unknown: () => {},
+    };
+    const call = this.#group.execute({ count: { id, problem } }, { idempotencyKey: id, timeoutMs: TIMEOUT_MS });
+    const code = await this.#settle(record, call, end, ({ result }) => result);
+    const isWrong = code === "key-reused" || code === "result-unavailable" || code === "command-rejected";
+    if ((isWrong && problem === undefined) || (code === "command-failed" && wasAcknowledged))
+      throw new RunViolation("exactly-once", `${this.#node.name}: key ${id} got ${code} instead of its first result`);
+  }
+
   /** Sends a command that threw once more, and at last without its flaw, as a caller may do. The command has at most one effect. */
   async #insist(
     record: Record,
@@ -202,6 +234,7 @@ export class Client {
       ledger.ok++;
       return undefined;
     } catch (error) {
+      if (error instanceof RunViolation) throw error;
       if (!MosaikError.is(error)) throw new RunViolation("no-bug", `an operation threw ${error}`, error);
       if (!isRead && MosaikError.is(error, "outcome-unknown") && this.#random.chance(1, 2)) {
         await this.#ask(error.details.receipt, end);
