@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { z } from "zod";
 import { LIMITS } from "../../../../src/env/index.ts";
 import { command, defineClassMachine, defineMachine, type MosaikError } from "../../../../src/index.ts";
+import { simulate } from "../../../../src/sim/index.ts";
 import { localMachine } from "../../../../src/testing/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
@@ -193,6 +194,17 @@ scenario("a key that would be ignored is an error", async (nodes) => {
   for (const call of elsewhere) await rejects(call, refused(/`idempotencyKey`/));
   equal(group.position, 0);
 });
+
+it("the simulator accepts repeats as linearizable, whether the log or a lookup has answered them", () =>
+  simulate(
+    async (sim) => {
+      const { ada } = await sim.group(till({ idempotency: { keepMs: HOUR_MS, maxBytes: 1_024 } }), ["ada"]);
+      const numbers = [];
+      for (const name of "aabcdeba") numbers.push(await pay(ada.group, name));
+      deepEqual([numbers, ada.group.position], [[1, 1, 2, 3, 4, 5, 2, 1], 6]);
+    },
+    { seeds: 1 },
+  ));
 
 it("`idempotency` is validated", () => {
   for (const wrong of [
