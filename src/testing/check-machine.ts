@@ -334,6 +334,8 @@ class MachineCheck {
 function sharingHint(machine: AnyMachine): string {
   const state: unknown = machine.state();
   if (typeof state !== "object" || state === null || state !== machine.state()) return "";
+  // Each replica has a copy of a plain state.
+  if (runtimeOf(machine).create().plainState !== undefined) return "";
   const option = "~stateMachine" in machine ? "create" : "state";
   return `. \`${option}\` returns the same object each time, but must return a new one`;
 }
