@@ -20,6 +20,7 @@ import { FileProblems } from "./file-problems.ts";
 import { LaggingVoters } from "./lagging-voters.ts";
 import { LastVoters } from "./last-voters.ts";
 import { LeaderChanges } from "./leader-changes.ts";
+import { LoneExpectWarning } from "./lone-expect-warning.ts";
 import { OfflineDiagnosis } from "./offline-diagnosis.ts";
 import type { Resemblance } from "./replaced-voters.ts";
 import { RoleProblems } from "./role-problems.ts";
@@ -62,6 +63,7 @@ export class Health {
   readonly #roleProblems: RoleProblems;
   readonly #fileProblems: FileProblems;
   readonly #pair: TwoVoterWarning;
+  readonly #loneExpect: LoneExpectWarning;
   readonly #delayedVersion: DelayedVersion;
   readonly #zoneMajority: ZoneMajority;
   #leader: PeerId | undefined;
@@ -80,6 +82,7 @@ export class Health {
     this.droppingLinks = new DroppingLinks(options, describe);
     this.failingCalls = new FailingCalls(options, () => this.isCatchingUp);
     this.#pair = new TwoVoterWarning(options);
+    this.#loneExpect = new LoneExpectWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
     this.#zoneMajority = new ZoneMajority(options, describe);
     this.#voters = new VoterHealth({
@@ -270,6 +273,7 @@ export class Health {
     this.failingCalls.check();
     this.leaderChanges.check();
     this.droppingLinks.check();
+    if (this.#options.member.raftNode !== undefined) this.#loneExpect.check();
   }
 
   #logVersionSwitch(): void {

@@ -1,11 +1,12 @@
 // With `expect: 1`, each of several nodes could form its own group, so none does unless `formation` allows it.
-import { equal, match, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { asSiblings } from "../../../../src/discovery/index.ts";
 import { defineMap, type NetworkOptions } from "../../../../src/index.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
 import { SimDisk } from "../../../../src/storage/index.ts";
 import { Counter, type Counters, counted, expectErrors, scenario } from "../../../support/groups/nodes.ts";
+import { nodesThatLogged } from "../../../support/groups/redeploy.ts";
 import { FIRST_SEED } from "../../../support/seeds.ts";
 
 const bootstrap = ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000"];
@@ -81,6 +82,18 @@ scenario("a member with the group on disk, a new member and an observer all serv
     ...(await nodes.join(["c"], { leadership: "observer" }, { bootstrap, expect: 1 })),
   ];
   for (const group of groups) equal(await counted(group, "strong"), 7);
+});
+
+scenario("a member is warned once if its settings could not form its group again", async (nodes) => {
+  const warned = () => nodesThatLogged(nodes, /could not form group `counter` again.*`expect` is 1.*`formation`/);
+  await nodes.online(["a"], { expect: 1 });
+  await nodes.join(["b"], { expect: 1 }, { bootstrap });
+  await nodes.join(["c"], { expect: 1, formation: "never" }, { bootstrap });
+  await nodes.join(["d"], { leadership: "observer" }, { bootstrap, expect: 1 });
+  await nodes.sleep(5_000);
+  deepEqual(warned(), ["b"]);
+  await nodes.sleep(10_000);
+  deepEqual(warned(), ["b"]);
 });
 
 scenario("a restore with `from` forms its group next to several addresses", async (nodes) => {
