@@ -204,9 +204,17 @@ export interface Digest {
   readonly isState: boolean;
   /** A 32-bit number. */
   readonly digest: number;
+  /** Only for a result of an application's state machine: a digest of its field names. See `areComparable`. */
+  readonly fields?: number;
 }
 
 export const digests: Field<readonly Digest[]> = field.custom("digests", writeDigests, readDigests);
+
+/** The digests that have `fields`. */
+export const resultDigests = field.list(
+  field.record({ position: field.varint(), digest: field.u32, fields: field.u32 }),
+  DIGESTS_MAX,
+);
 
 function writeDigests(writer: ByteWriter, digests: readonly Digest[]): void {
   writer.varint(digests.length);
