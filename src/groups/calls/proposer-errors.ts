@@ -104,7 +104,7 @@ export function unsupported(rejected: readonly unknown[], members: readonly Peer
     const message = "the leader cannot decode the command: check that the codec can decode everything that it encodes";
     return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected } });
   }
-  const text = `this command is not supported by ${members.length} of the group's members: upgrade their state machine first, and check that they are reachable`;
+  const text = `this command is not supported by ${members.length} of the group's members, which lack it or a field of its input: upgrade their state machine first, and check that they are reachable`;
   return mosaikError("command-unsupported", text, {
     outcome: "not-applied",
     details: { members },

@@ -51,6 +51,7 @@ function setUp(agreed: Support, expected?: number, support: CommandSupport = [pe
       deepEqual([names, isLate], [["scale"], false], "of the command that is refused alone, and silence is no refusal");
       return support;
     },
+    inputGapsOf: () => [],
     behind: () => [peer("cyd")],
   };
   return { check: new CommandCheck({ runtime, selfId: peer("ada"), compatibility }, duties), taken, ended, wanted };

@@ -83,8 +83,11 @@ export class TimerPicker {
     this.#failed.follow(timers);
     this.#held.follow(timers, isLeader && !this.#held.isEmpty ? this.#lostCommand : undefined);
     if (!this.hasWaiting) return;
+    const { compatibility } = member;
+    const lacksField = (command: string): boolean =>
+      compatibility.inputGapsOf(compatibility.own).some((gap) => gap.command === command);
     const mustWait = (command: string): boolean =>
-      isLeader && member.compatibility.supportOf([command], true) !== "agreed";
+      isLeader && (compatibility.supportOf([command], true) !== "agreed" || lacksField(command));
     this.#postponed.follow(timers, clock.monotonicMs());
     this.#unsupported.check(timers, clock.monotonicMs(), mustWait);
   }

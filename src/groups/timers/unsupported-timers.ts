@@ -43,7 +43,7 @@ export class UnsupportedTimers {
         this.#problems.end("timers-delayed", command);
       } else if (nowMs - oldest.sinceMs >= DELAYED_AFTER_MS) {
         const subject = `group \`${this.#group}\` cannot fire timer ${JSON.stringify(oldest.timer.id)}`;
-        const text = `${subject} until all members have command \`${command}\`: upgrade them, and check that they are reachable`;
+        const text = `${subject} until all members have command \`${command}\` with all fields of its input: upgrade them, and check that they are reachable`;
         this.#problems.begin("timers-delayed", command, text, { isLoggedOnce: true });
       }
     }
