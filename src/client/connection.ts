@@ -1,4 +1,4 @@
-import { withLazyKey } from "../collections/index.ts";
+import { withGroup, withLazyKey } from "../collections/index.ts";
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import type { Gateways } from "./gateways.ts";
@@ -88,8 +88,9 @@ export class ClientConnection {
     }
     const answer = sender.send(text, options);
     if (kind === "write" && text) for (const listener of this.writeListeners) listener(answer);
-    const { position, result: json, accepted, idempotencyKeys, sent, session } = await answer;
+    const { position, result: json, accepted, group: jobGroup, idempotencyKeys, sent, session } = await answer;
     const result = untagged(json) as R;
+    if (jobGroup !== undefined) withGroup(result as object, jobGroup);
     idempotencyKeys?.forEach((key, at) => void withLazyKey(jobAt(result as object, at), () => key));
     return { position, result, accepted: untagged(accepted), sent, session };
   }

@@ -1,4 +1,4 @@
-import { type KindMethods, METHODS } from "../collections/index.ts";
+import { groupOfJob, JOB_GROUP, type KindMethods, METHODS } from "../collections/index.ts";
 import { allowUnhandled, badOption, type Deadline, isClosedOrAborted } from "../env/index.ts";
 import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
@@ -58,8 +58,9 @@ export function encodeWrite(
   connection: ClientConnection,
   name: string,
   method: string,
-  input: readonly unknown[],
+  given: readonly unknown[],
 ): [text: string, deadline: Deadline] {
+  const input = method === "add" ? withGroupsInAfter(given) : given;
   // An undefined option is not sent, and without its prefix, `clear` would delete everything.
   if (method === "clear" && "prefix" in Object(input[0]) && !(input[0] as { prefix?: string }).prefix)
     throw badOption("prefix", "must not be empty");
@@ -71,6 +72,16 @@ export function encodeWrite(
   const sent = defined({ ...rest, lease: claimOf(connection, lease) });
   const last = Object.keys(sent).length > 0 || method === "touch" ? [sent] : [];
   return [encode(name, method, ...input.slice(0, -1), ...last), deadline];
+}
+
+/** Encoding leaves out the group that the result of `add` remembers. */
+function withGroupsInAfter(input: readonly unknown[]): readonly unknown[] {
+  const options = input[1];
+  if (!isObject(options) || !Array.isArray(options["after"])) return input;
+  const after = options["after"].map((job) =>
+    groupOfJob(job) === undefined ? job : { ...job, [JOB_GROUP]: groupOfJob(job) },
+  );
+  return input.with(1, { ...options, after });
 }
 
 /**

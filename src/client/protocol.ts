@@ -23,6 +23,8 @@ export interface CallAnswer {
   readonly position?: number;
   readonly result?: unknown;
   readonly accepted?: unknown;
+  /** The group of the job that `add` returns. */
+  readonly group?: string;
   readonly idempotencyKeys?: readonly string[];
   readonly error?: Failure;
 }

@@ -56,6 +56,7 @@ export interface Answered<R = unknown> {
   readonly result: R;
   /** The value of an `update`, if the schema has stripped fields from it. */
   readonly accepted?: unknown;
+  readonly group?: string;
   /** Those of the jobs in the result. */
   readonly idempotencyKeys?: readonly string[];
   /** When the call's request was first sent. */
@@ -317,11 +318,12 @@ export class CallSender {
       batch.discard();
       this.#lengthMax = Math.min(this.#lengthMax, body.length) / 2;
     }
-    const failure = batch.receive(reply, (call, { position, result, accepted, idempotencyKeys, error }) =>
+    const failure = batch.receive(reply, (call, { position, result, accepted, group, idempotencyKeys, error }) =>
       this.#settle(call, {
         position,
         result,
         accepted,
+        group,
         idempotencyKeys,
         error,
         sent,

@@ -23,6 +23,7 @@ import {
   type Method,
 } from "./member/write-helpers.ts";
 import type { LeaseOptions, Written } from "./options.ts";
+import { parentsFirst } from "./queue/parents-first.ts";
 import type { Operation, Precondition } from "./state/index.ts";
 
 /** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
@@ -84,8 +85,8 @@ export function transact<R extends NotAsync>(
       if (mustRepeat) return failing(preconditionsWithin(draft, expired, []), undefined);
       const ending = draft.failure ?? outcome;
       if ("error" in ending) return failing(preconditionsWithin(draft, expired, []), ending.error);
-      const { operations } = draft;
-      if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
+      if (draft.operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(draft.operations.length);
+      const operations = parentsFirst(draft.operations);
       const preconditions = preconditionsWithin(draft, expired, operations);
       if (attempt?.onBlind !== undefined && isBlind(preconditions, operations)) attempt.onBlind();
       return { operations, preconditions, resultOf: () => ending.result };

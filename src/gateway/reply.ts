@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { groupOfJob } from "../collections/index.ts";
 import type { RemoteAnswer } from "../collections/remote/index.ts";
 import { isError, LIMITS, MosaikError, mosaikError, wrongCall } from "../env/index.ts";
 import { tagged } from "../typed-json/index.ts";
@@ -132,7 +133,9 @@ function answerText(answer: RemoteAnswer): string {
   if ("error" in answer) return JSON.stringify({ position, error: describe(answer.error) });
   try {
     const accepted = answer.accepted === undefined ? "" : `,"accepted":${jsonOf(answer.accepted)}`;
-    return `{"position":${position},"result":${jsonOf(answer.result)}${accepted}}`;
+    const group = groupOfJob(answer.result);
+    const ofJob = typeof group === "string" ? `,"group":${JSON.stringify(group)}` : "";
+    return `{"position":${position},"result":${jsonOf(answer.result)}${accepted}${ofJob}}`;
   } catch {
     const init = { outcome: "applied", details: { position: answer.position } } as const;
     return answerText({

@@ -49,6 +49,8 @@ export function localCollections(options: Options<{ startMs: number }> = {}): Lo
   return Object.assign(local.handle, { advance: (ms: number) => local.advance(ms) });
 }
 
+let groupCount = 0;
+
 class Local {
   readonly #log: LocalLog;
   readonly #copy = new MachineCopy(collectionsMachine());
@@ -79,6 +81,7 @@ class Local {
       group: group as never,
       version: runtimeOf(collectionsMachine()).version,
       selfId: group.leader,
+      groupKey: `local-${++groupCount}`,
     });
     this.handle = collectionGroup(group as never, this.#member, 10_000, () => this.#close());
   }

@@ -100,8 +100,9 @@ export type JobOptions = {
    * The job waits until these jobs of the same group have ended. If one has failed, or was cancelled or deleted before
    * it was done, this job fails without running, with the reason `dependency-failed`. Unless they are deleted or their
    * ids reused, they are kept until this one has ended, so its handler can `get` their results. If it fails, they stay
-   * for its retry, within a sixteenth of `maxBytes`. A job that does not exist when this one is added counts as done.
-   * Cannot be combined with `replace`.
+   * for its retry, within a sixteenth of `maxBytes`. A job that does not exist when this one is added counts as done,
+   * but the order within a transaction does not matter. The result of an `add` in another group is rejected. Cannot be
+   * combined with `replace`.
    */
   readonly after?: readonly JobName[] | undefined;
   /** The job runs even if a job in its `after` did not succeed. Its worker can also ask for that. */

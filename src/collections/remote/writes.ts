@@ -3,6 +3,7 @@ import type { Key } from "../keys.ts";
 import type { Request } from "../member/access-types.ts";
 import { TransactionDraft } from "../member/transaction-draft.ts";
 import { asIs, encodedBytesMax } from "../member/write-helpers.ts";
+import { parentsFirst } from "../queue/parents-first.ts";
 import { OPERATION_TYPES, type Operation, type Precondition } from "../state/index.ts";
 import type { AddJob } from "../state/queue/index.ts";
 import {
@@ -105,7 +106,7 @@ export class RemoteWrites {
         bytes = checkCommandBytes(bytes + encodedBytesMax(operation));
       }
     }
-    return { operations, preconditions, failure, acceptedValue, resultOf: () => true };
+    return { operations: parentsFirst(operations), preconditions, failure, acceptedValue, resultOf: () => true };
   }
 
   /** Validates a write, and checks the caller's access to every collection that its operations name. */

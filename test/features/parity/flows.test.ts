@@ -1,7 +1,8 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { isRejectedJob } from "../../../src/collections/index.ts";
 import { defineQueue, type JobFailure, Rejection } from "../../../src/index.ts";
-import { Jobs } from "../client/setup.ts";
+import { localCollections } from "../../../src/testing/index.ts";
+import { Jobs, resultOf } from "../client/setup.ts";
 import { summary } from "../queues/setup.ts";
 import { parity } from "./kit.ts";
 
@@ -30,6 +31,60 @@ parity(
     await charges.retry("o-1");
     await soon(() => stored.counts.done === 2);
     deepEqual(calls, ["notify", "ship"]);
+  },
+  [Charges],
+);
+
+parity(
+  "the order in which a transaction adds a job and its `after` does not matter",
+  async (from, { group, soon }) => {
+    const [charges, jobs, stored] = [from.collection(Charges), from.collection(Jobs), group.collection(Jobs)];
+    await from.transaction((on) => {
+      on(jobs).add("mail", { id: "mail", after: [{ queue: "jobs", id: "ship" }] });
+      on(jobs).add("ship", { id: "ship", after });
+      on(jobs).add("gift", { id: "gift", after });
+      on(jobs).cancel("gift");
+      on(jobs).add("first", { id: "first", after: [{ queue: "jobs", id: "first" }] });
+      on(charges).add("o-1", { id: "o-1" });
+      on(jobs).add("second", { id: "second" });
+    });
+    deepEqual(
+      ["mail", "ship", "gift"].map((id) => stored.get(id)?.state),
+      ["blocked", "blocked", "cancelled"],
+    );
+    const ran: string[] = [];
+    charges.work(() => Promise.reject(new Rejection("card-declined")));
+    jobs.work(({ id }) => void ran.push(id));
+    await soon(() => stored.counts.failed === 2 && stored.counts.done === 2);
+    deepEqual(ran, ["first", "second"]);
+    const cycle = from.transaction((on) => {
+      on(jobs).add("hen", { id: "hen", after: [{ queue: "jobs", id: "egg" }] });
+      on(jobs).add("egg", { id: "egg", after: [{ queue: "jobs", id: "hen" }] });
+    });
+    await rejects(cycle, { code: "bad-option", message: /wait for each other/ });
+    equal(stored.get("egg"), undefined);
+  },
+  [Charges],
+);
+
+parity(
+  "the result of `add` is accepted in the `after` of its own group only",
+  async (from, { group }) => {
+    const jobs = from.collection(Jobs);
+    const own = await resultOf(from.collection(Charges).add("o-1", { id: "o-1" }));
+    deepEqual(own, { queue: "charges", id: "o-1", isNew: true });
+    await jobs.add("ship", { id: "ship", after: [own] });
+    await group.collection(Jobs).add("mail", { after: [own] });
+    equal(group.collection(Jobs).counts.blocked, 2);
+    await using billing = localCollections();
+    const foreign = await resultOf(billing.collection(Charges).add("o-2"));
+    const refused = { code: "bad-option", message: /`charges`, which is in another group/ };
+    await rejects(jobs.add("ship", { after: [own, foreign] }), refused);
+    await rejects(
+      from.transaction((on) => on(jobs).add("ship", { after: [foreign] })),
+      refused,
+    );
+    await rejects(billing.collection(Jobs).add("ship", { after: [own] }), refused);
   },
   [Charges],
 );
