@@ -292,6 +292,8 @@ export interface MarkRecord {
   readonly name: string;
   /** The last time of the schedule that was taken. */
   readonly timeMs: number;
+  /** When the rule that took that time, or a rule that was opened later, is due next. Since version 7. */
+  readonly nextMs?: number;
   /** The member that last moved the mark. It goes first the next time. */
   readonly owner: number;
 }

@@ -46,7 +46,7 @@ import {
 
 /**
  * Takes the time `job.dueAtMs` of the schedule `job.id`, unless that or a later one was taken. The first one only sets
- * the mark.
+ * the mark. If the mark is at that time already, it only replaces its `nextMs`.
  */
 export interface TakeTime extends Operation {
   readonly code: 55;
@@ -55,6 +55,8 @@ export interface TakeTime extends Operation {
   readonly owner: number;
   /** The queue's memory limit. 0: none, or unknown. Since version 3. */
   readonly bytesMax: number;
+  /** When the sender's rule is due next. Since version 7. */
+  readonly nextMs?: number;
 }
 /**
  * Starts to follow a list after the position `since`, unless the queue already follows it. The answer is false if it is
@@ -91,7 +93,7 @@ const COMMON = { command: "write", kinds: [kind], isDuty: true, changes: "other"
 const OPEN_JOBS_MIN = 256;
 const PREFIX_BYTES_MAX = 64;
 /** The flags of `TakeTime`. */
-const TIME = { first: 1, limited: 2 } as const;
+const TIME = { first: 1, limited: 2, next: 4 } as const;
 
 export function takeTime(collection: string, job: JobSpec, isFirst: boolean, owner: number, bytesMax = 0): TakeTime {
   return { code: 55, kind, collection, job, isFirst, owner, bytesMax };
@@ -153,23 +155,27 @@ const time = operationType<TakeTime>({
   ...COMMON,
   code: 55,
   keyOf: ({ job }) => job.id,
-  write(writer, { job, isFirst, owner, bytesMax }) {
-    writer.u8((isFirst ? TIME.first : 0) | (bytesMax > 0 ? TIME.limited : 0));
+  write(writer, { job, isFirst, owner, bytesMax, nextMs }) {
+    writer.u8((isFirst ? TIME.first : 0) | (bytesMax > 0 ? TIME.limited : 0) | (nextMs === undefined ? 0 : TIME.next));
     if (bytesMax > 0) writer.varint(bytesMax);
     writeSpec(writer.varint(owner), job);
+    if (nextMs !== undefined) writer.varint(nextMs);
   },
   read(reader, { collection }) {
     const flags = reader.u8();
-    if (flags >= 2 * TIME.limited) throw new DecodeError("unknown schedule flag");
+    if (flags >= 2 * TIME.next) throw new DecodeError("unknown schedule flag");
     const [bytesMax, owner] = [flags & TIME.limited ? reader.varint() : 0, reader.varint()];
-    return takeTime(collection, readSpec(reader), (flags & TIME.first) > 0, owner, bytesMax);
+    const operation = takeTime(collection, readSpec(reader), (flags & TIME.first) > 0, owner, bytesMax);
+    return flags & TIME.next ? { ...operation, nextMs: reader.varint() } : operation;
   },
   growthOf: (_, { job }) => newJobBytes(job) + markBytes(job.id),
-  apply: (store, { collection, job, isFirst, owner, bytesMax }) =>
+  apply: (store, { collection, job, isFirst, owner, bytesMax, nextMs }) =>
     QueueEdit.run(store, collection, (edit) => {
       const mark = edit.queue.mark(false, job.id);
+      const next = nextMs === undefined || store.version < 7 ? undefined : { nextMs };
+      if (isFirst && next !== undefined && mark?.timeMs === job.dueAtMs) edit.put(mark, { ...mark, ...next });
       if (isFirst ? mark !== undefined : mark === undefined || mark.timeMs >= job.dueAtMs) return true;
-      edit.put(mark, { type: "mark", isList: false, name: job.id, timeMs: job.dueAtMs, owner });
+      edit.put(mark, { type: "mark", isList: false, name: job.id, timeMs: job.dueAtMs, owner, ...next });
       if (!isFirst) addJob(edit, job, true);
       dropFinishedAfterGrowth(edit, bytesMax);
       return true;
