@@ -116,7 +116,7 @@ export const readCollection = object({
 /** Decodes a value with the default codec. Undefined if the collection has a custom codec. */
 export function storedValue(bytes: Uint8Array): { readonly value: unknown } | undefined {
   try {
-    return { value: decodeMessagePack(bytes, 2) };
+    return { value: decodeMessagePack(bytes, 3) };
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { badOption, checkName } from "../env/index.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import type { ValueForm } from "./messagepack-tokens.ts";
+import { BUFFER_VIEW, EXTENSION, TOKEN, type ValueForm } from "./messagepack-tokens.ts";
 import { readValue } from "./value-reader.ts";
 import { writeValue } from "./value-writer.ts";
 
@@ -52,8 +52,8 @@ export interface InlineCodec<T> {
  *   `LIMITS.valueMemoryBytesMax` (64 MiB) of memory.
  *
  * Everything else is rejected: functions, symbols, class instances, cycles and the key `__proto__`. There are two
- * exceptions: a `Buffer` is decoded as a `Uint8Array`, and an object without a prototype as a plain object. Only own,
- * enumerable, string-keyed properties are encoded.
+ * exceptions: below form 3, a `Buffer` is decoded as a `Uint8Array`, and an object without a prototype always as a plain
+ * object. Only own, enumerable, string-keyed properties are encoded.
  *
  * `encode` and `decode` accept only form 1, which lacks some of these values. `encodeMessagePack`, `decodeMessagePack`
  * and `ByteWriter.valueForm` also accept form 2 (see `ValueForm`).
@@ -149,6 +149,19 @@ export function decodeMessagePackText(text: string, formMax: ValueForm): unknown
   textBytes.write(text, start, "latin1");
   return readLastValue(textReader.seek(start), formMax);
 }
+
+/** Converts a text of `encodeMessagePackText` from form 3 to form 2. Returns any other text unchanged. */
+export function withoutBufferMarkers(text: string): string {
+  if (!text.includes(BUFFER_MARKER)) return text;
+  try {
+    return encodeMessagePackText(decodeMessagePackText(text, 3), 2);
+  } catch {
+    // A custom codec has written it.
+    return text;
+  }
+}
+
+const BUFFER_MARKER = String.fromCharCode(TOKEN.fixext1, EXTENSION.view, BUFFER_VIEW);
 
 function readLastValue(reader: ByteReader, formMax: ValueForm): unknown {
   reader.valueForm = formMax;

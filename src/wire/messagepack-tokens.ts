@@ -2,11 +2,11 @@
 
 /**
  * Determines where an encoded value may appear. Form 2 adds values such as NaN and `Set`. A log of format 1
- * must not contain it.
+ * must not contain it. Form 3 marks a `Buffer`, which the lower forms write as a `Uint8Array`.
  *
- * A value has exactly one encoding. It is written in form 1 if that can hold it.
+ * Otherwise a value has exactly one encoding. It is written in form 1 if that can hold it.
  */
-export type ValueForm = 1 | 2;
+export type ValueForm = 1 | 2 | 3;
 
 /**
  * Limits of form 1. A value with more levels, or with more items on all levels together, is form 2, though the bytes
@@ -60,6 +60,9 @@ export const EXTENSION = {
    */
   bigint: 7,
 } as const;
+
+/** The byte of the marker `EXTENSION.view` for a `Buffer` (form 3). It follows the last index of `VIEWS`. */
+export const BUFFER_VIEW = 12;
 
 /** The only bit pattern of NaN that is written and accepted. */
 export const NAN_BITS = 0x7ff8000000000000n;

@@ -3,6 +3,7 @@ import { type View, viewOfBytes } from "./buffer-view-codec.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import {
   ARRAY,
+  BUFFER_VIEW,
   BYTE_ORDER_MARK,
   BYTES,
   EXTENSION,
@@ -206,6 +207,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   #readMarked(depth: number): unknown {
     const type = this.bytes.u8();
     const byte = this.bytes.u8();
+    if (type === EXTENSION.view && byte === BUFFER_VIEW && this.bytes.valueForm === 3) return this.#readBuffer();
     if (type === EXTENSION.view) return this.#readView(byte);
     if (type === EXTENSION.bigint && byte <= 1) return this.#readLongBigint(byte === 1);
     if (type === EXTENSION.undefined && byte === 1) return this.#readHole();
@@ -282,6 +284,11 @@ class ValueReader extends ValueBudget<ByteReader> {
     const magnitude = BigInt(`0x${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex")}`);
     if (magnitude < (isNegative ? INT64_END + 1n : UINT64_END)) throw notOnlyForm("a bigint");
     return isNegative ? -magnitude : magnitude;
+  }
+
+  #readBuffer(): Buffer {
+    const bytes = this.#readBytes(this.#readLength(BYTES, this.bytes.u8()));
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
   #readView(kind: number): View {

@@ -4,6 +4,7 @@ import { bytesOfView, kindOfView, type View } from "./buffer-view-codec.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import {
   ARRAY,
+  BUFFER_VIEW,
   BYTE_ORDER_MARK,
   BYTES,
   EXTENSION,
@@ -157,7 +158,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     if (prototype === Object.prototype || prototype === null)
       this.#writeRecord(value as Record<string, unknown>, depth);
     else if (prototype === Array.prototype) this.#writeArray(value as unknown[], depth);
-    else if (value instanceof Uint8Array) this.#writeBytes(value);
+    else if (value instanceof Uint8Array) this.#writeByteArray(value);
     else if (prototype === Date.prototype) this.#writeDate(value as Date);
     else this.#writeOther(value, depth);
   }
@@ -165,7 +166,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   #writeOther(value: object, depth: number): void {
     switch (kindOf(value)) {
       case "bytes":
-        this.#writeBytes(value as Uint8Array);
+        this.#writeByteArray(value as Uint8Array);
         break;
       case "date":
         this.#writeDate(value as Date);
@@ -289,6 +290,11 @@ class ValueWriter extends ValueBudget<ByteWriter> {
     this.requireForm2(`is ${describe(view)}`);
     this.#writeMarker(EXTENSION.view, kind);
     this.#writeBytes(bytesOfView(view));
+  }
+
+  #writeByteArray(bytes: Uint8Array): void {
+    if (this.bytes.valueForm === 3 && Buffer.isBuffer(bytes)) this.#writeMarker(EXTENSION.view, BUFFER_VIEW);
+    this.#writeBytes(bytes);
   }
 
   #writeBytes(bytes: Uint8Array): void {

@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { z } from "zod";
 import { DELETE, defineCell, defineMap, defineQueue } from "../../../src/index.ts";
-import { resultOf } from "../client/setup.ts";
+import { resultOf, Things } from "../client/setup.ts";
 import { parity } from "./kit.ts";
 
 class Money {
@@ -48,6 +48,29 @@ parity(
     const order = new Order();
     for (const value of [Object.assign(order, { lines: [{ order }] }), { pattern: /a/ }])
       await rejects(from.collection(Orders).add(value), { code: "not-encodable" });
+  },
+  [Orders],
+);
+
+parity(
+  "a `Buffer` comes back as a `Buffer`, except through a client",
+  async (from, { group, soon, subject }) => {
+    const given = { file: Buffer.from("hi"), bytes: Uint8Array.of(1) };
+    const expected = subject === "client" ? { ...given, file: Uint8Array.from(given.file) } : given;
+    const [things, orders] = [from.collection(Things), from.collection(Orders)];
+    await things.set("a", given);
+    await things.update("a", (now) => now);
+    deepEqual(await things.get("a"), expected);
+    const seen: unknown[] = [];
+    orders.work(async (job) => {
+      await job.save(given);
+      seen.push(job.value);
+      return given;
+    });
+    await orders.add(given, { id: "a" });
+    await soon(() => group.collection(Orders).counts.done === 1);
+    const job = await orders.get("a");
+    deepEqual([seen[0], job?.progress, job?.state === "done" && job.result], Array(3).fill(expected));
   },
   [Orders],
 );
