@@ -38,6 +38,7 @@ export class Exposed {
   readonly feed: ChangeFeed;
   #scope: WriteScope | undefined;
   #request: Request<unknown> | undefined;
+  #isUpdating = false;
   #preview: WriteScope["peek"] | undefined;
   #lastRead: { key: Key | undefined; collection: Collection | undefined } | undefined;
 
@@ -46,6 +47,7 @@ export class Exposed {
       isRemote: true,
       tryWrite: () => undefined,
       isWriting: () => false,
+      isUpdating: () => this.#isUpdating,
       peek: (name) => this.#scope?.peek(name),
       newJobId: () => this.#scope?.newJobId(),
       write: (request) => {
@@ -130,12 +132,14 @@ export class Exposed {
     if (input.length <= arity) return { request: this.#requestOf(method, input, scope), lease: undefined };
     checkArity(call, arity + 1);
     const { lease, keepLifetime, ...options } = remoteOptionsOf(input[arity] ?? {});
-    const request = this.#requestOf(method, input.with(arity, options), scope);
-    return { request: flagOf("keepLifetime", keepLifetime) ? keepingLifetime(request) : request, lease };
+    const isUpdate = flagOf("keepLifetime", keepLifetime);
+    const request = this.#requestOf(method, input.with(arity, options), scope, isUpdate);
+    return { request: isUpdate && request.failure === undefined ? keepingLifetime(request) : request, lease };
   }
 
-  #requestOf(method: string, input: readonly unknown[], scope: WriteScope): Request<unknown> {
+  #requestOf(method: string, input: readonly unknown[], scope: WriteScope, isUpdate = false): Request<unknown> {
     this.#scope = scope;
+    this.#isUpdating = isUpdate;
     try {
       Reflect.apply(this.view[method] as () => unknown, this.view, input);
       return this.#request as Request<unknown>;

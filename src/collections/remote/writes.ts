@@ -53,6 +53,10 @@ export class RemoteWrites {
       return { type: "read", isStrong: true, read: () => locate().every(({ isMet }) => isMet) };
     const fences = lease === undefined ? [] : [this.#locks.preconditionOf(lease, caller)];
     const request = this.atomicRequestOf(writes, context, [...fences, ...preconditions]);
+    // The fields that an `update` keeps come from the replica, which must have the entry that the client has read.
+    const isAhead = (check: Precondition): boolean => "position" in check && check.position > this.#host.group.position;
+    if (request.acceptedValue !== undefined && !context.isCurrent && preconditions.some(isAhead))
+      return { type: "stale" };
     return writeStep(context, { request, checks: preconditions.length && fences.length + preconditions.length });
   }
 
