@@ -37,6 +37,8 @@ export class Batch<Call extends BatchedCall> {
   arrivals = 0;
   /** Further replies are ignored. */
   isOver = false;
+  /** The first attempt sets it for all, because a gateway must not reject a copy of a request that it has accepted. */
+  needs: string | undefined;
   readonly #connection: ClientConnection;
   readonly #kind: CallKind;
   readonly #numbers: ClientSession | undefined;

@@ -31,7 +31,7 @@ export function openClient(
   });
   return {
     ...handleOf(env, closed, (signal) => connection.close(signal).then(() => onClosed())),
-    collection: (definition: unknown) => openCollection(connection, nameOf(definition)),
+    collection: (definition: unknown) => openCollection(connection, nameOf(definition), definition),
     machine: (group: string) => openMachine(connection, nameOf(group)),
     transaction: publicMethod((run: (on: RemoteOn) => unknown, given?: LeaseOptions) =>
       transact(connection, run, given),

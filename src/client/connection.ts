@@ -1,6 +1,7 @@
 import { withGroup, withLazyKey } from "../collections/index.ts";
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
+import { ClientDefinitions } from "./definitions.ts";
 import type { Gateways } from "./gateways.ts";
 import type { KeyTurns } from "./key-order.ts";
 import { OpenWrites } from "./open-writes.ts";
@@ -24,6 +25,7 @@ export class ClientConnection {
   readonly timeoutMs: number;
   readonly isWeak: boolean;
   readonly openWrites: OpenWrites;
+  readonly definitions = new ClientDefinitions();
   /** The `close` of each worker. */
   readonly workers = new Set<(options: Wait) => Promise<void>>();
   /** Ends each lock claim and watch. */

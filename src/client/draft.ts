@@ -35,16 +35,19 @@ export function openDraft(
   const on = (collection: object): object => {
     const name = connection.names.get(collection);
     if (!name) throw badOption("collection", "must be a collection of this client");
+    const prepare = connection.definitions.rules.get(collection)?.prepare ?? ((_, input) => input);
     const view: Record<string, unknown> = {
-      get(...key: unknown[]) {
+      get(...given: unknown[]) {
         checkOpen();
+        const key = prepare("get", given);
         if (read && writesTo(name, key[0]).length === 0) return read(name, key);
         throw wrongCall("get", "only a transaction can read, and not a key that it has written");
       },
     };
     for (const method of Object.keys(WRITES)) {
-      view[method] = (...input: unknown[]): void => {
+      view[method] = (...given: unknown[]): void => {
         checkOpen();
+        const input = prepare(method, given);
         const options = localOptions(method, input) ?? {};
         const isData =
           isAmbiguous(method, input) && !connection.leases.has(options.lease as object) && !lacksPosition(options);

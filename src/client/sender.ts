@@ -265,7 +265,9 @@ export class CallSender {
     const onReply = (bytes: number): void => {
       replyBytes = bytes;
     };
-    const posted = gateways.post(body, { callCount: batch.calls.length, signal: controller.signal, onReply, leaseMs });
+    batch.needs ??= this.#connection.definitions.needsOf(body);
+    const { calls, needs } = batch;
+    const posted = gateways.post(body, { callCount: calls.length, signal: controller.signal, onReply, leaseMs, needs });
     // A waiting call takes over from an attempt that workerd has stopped.
     const isLatest = (): boolean => attempt === this.#attempts;
     const occupy = (ms: number): Promise<GatewayReply | undefined> => {

@@ -240,6 +240,7 @@ export class GatewayCore {
     return {
       grant,
       calls,
+      needs: open.exchange.needs === undefined ? undefined : new URLSearchParams(open.exchange.needs),
       callHashes,
       session: session === undefined ? undefined : this.#sessionIds.of(grant.id, session),
       seq,

@@ -1,3 +1,4 @@
+import { NEEDS_HEADER } from "../collections/index.ts";
 import { onceAborted, wrongCall } from "../env/index.ts";
 import type { Exchange } from "./open-request.ts";
 import { followServer } from "./server-shutdown.ts";
@@ -13,6 +14,7 @@ const BUN_IDLE_SECONDS = { max: 255, default: 10 } as const;
 /** Connects the gateway to a `Request` and a `Response`. */
 export class FetchExchange implements Exchange {
   readonly authorization: string | undefined;
+  readonly needs: string | undefined;
   readonly contentLength: number;
   readonly isServerClosing?: () => boolean;
   readonly #request: Request;
@@ -33,6 +35,7 @@ export class FetchExchange implements Exchange {
     this.#request = request;
     this.#resolve = resolve;
     this.authorization = request.headers.get("authorization") ?? undefined;
+    this.needs = request.headers.get(NEEDS_HEADER) ?? undefined;
     this.contentLength = Number(request.headers.get("content-length") ?? 0);
     const server = Object(context);
     this.#bun = typeof server.requestIP === "function" ? server : undefined;

@@ -44,6 +44,8 @@ export function createBudgets(): Readonly<Record<"calls" | "sql", RequestBudget>
 /** One HTTP request and its response, without the socket. */
 export interface Exchange {
   readonly authorization: string | undefined;
+  /** The value of `NEEDS_HEADER`. */
+  readonly needs?: string | undefined;
   /** Set for a request to a database. */
   readonly sql?: SqlRoute | undefined;
   /** The announced size of the body, or 0. */

@@ -83,6 +83,7 @@ function exchangeWith(core: GatewayCore, { body, headers, signal }: RequestInit)
     signal?.addEventListener("abort", destroy);
     void core.handle({
       authorization: new Headers(headers).get("authorization") ?? undefined,
+      needs: new Headers(headers).get("mosaik-needs") ?? undefined,
       contentLength: bytes.length,
       read: (onChunk, onEnd) => {
         onChunk(bytes);

@@ -1,11 +1,12 @@
 import { badOption, kindOf, wrongCall } from "../../env/index.ts";
+import { clientRulesOf } from "../client-rules.ts";
 import { type CollectionDefinition, openCollection, remoteMethodsOf } from "../definition.ts";
 import type { Key } from "../keys.ts";
 import type { Access, Request } from "../member/access-types.ts";
 import { TRACKED_READS } from "../methods.ts";
 import type { RemoteMethods } from "../remote-methods.ts";
 import type { Collection } from "../state/index.ts";
-import { checkArity, flagOf, quoted, type RemoteCall, withoutNulls } from "./calls.ts";
+import { type Caller, checkArity, flagOf, quoted, type RemoteCall, withoutNulls } from "./calls.ts";
 import { ChangeFeed } from "./change-feed.ts";
 
 export type AnyView = Record<string, unknown>;
@@ -19,6 +20,9 @@ const LOCAL_OPTIONS = {
   timeoutMs: "set it on the request",
   leaseMs: "use `ttlMs`, and renew it with `touch`",
 };
+
+/** The options of a definition that reads depend on. */
+const READ_OPTIONS = ["codec", "keys"];
 
 /**
  * A collection that a gateway exposes. A client's calls need the same validation as a member's, so they run on an
@@ -36,6 +40,8 @@ export class Exposed {
   readonly view: AnyView;
   readonly access: Access;
   readonly feed: ChangeFeed;
+  /** The options that the definition states. Undefined if it comes from 0.13.0. */
+  readonly #options: readonly string[] | undefined;
   #scope: WriteScope | undefined;
   #request: Request<unknown> | undefined;
   #isUpdating = false;
@@ -63,8 +69,23 @@ export class Exposed {
     this.access = Object.assign(Object.create(base), overrides);
     this.view = openCollection(definition, this.access) as AnyView;
     this.name = definition.name;
+    this.#options = clientRulesOf(definition)?.options;
     this.feed = new ChangeFeed(base, this.name);
     this.methods = remoteMethodsOf(definition as CollectionDefinition<AnyView>);
+  }
+
+  /** @throws `bad-option` if the call depends on an option that only the client's definition has */
+  checkNeeds({ needs }: Caller, method: string, access: "read" | "write"): void {
+    for (const need of needs?.getAll(this.name) ?? []) {
+      const [option = "", only = method] = need.split(":");
+      const applies = only === method && (access === "write" || READ_OPTIONS.includes(option));
+      if (!applies || this.#options?.includes(option) !== false) continue;
+      const fix = "list the same definition in the gateway's `collections`, or remove the option";
+      throw badOption(
+        "definition",
+        `of ${quoted(this.name)} has the option ${quoted(option)}, which only the gateway can apply to \`${method}\`: ${fix}`,
+      );
+    }
   }
 
   read(call: RemoteCall): unknown {

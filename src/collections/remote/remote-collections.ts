@@ -57,7 +57,14 @@ export class RemoteCollections {
     if (collection === "" && name === "transaction") return this.#parts.writes.planTransaction(call, context);
     const methods = checkAllowed(grant, "read", collection, this.#methods.get(collection));
     const method = methods.get(name);
-    if (method !== undefined) return checkAllowed(grant, method.need, collection, method).plan(call, context);
+    if (method !== undefined) {
+      checkAllowed(grant, method.need, collection, this.#exposed.get(collection)).checkNeeds(
+        context.caller,
+        name,
+        method.need,
+      );
+      return method.plan(call, context);
+    }
     throw wrongCall(
       "method",
       `${quoted(collection)} has no remote method ${quoted(name)}: use ${[...methods.keys()].join(", ")}`,

@@ -115,7 +115,9 @@ export class RemoteWrites {
 
   /** Validates a write, and checks the caller's access to every collection that its operations name. */
   #capture(call: RemoteCall, caller: Caller, scope: WriteScope): ReturnType<Exposed["capture"]> {
-    const captured = this.#find(caller, "write", call[0]).capture(call, scope);
+    const exposed = this.#find(caller, "write", call[0]);
+    exposed.checkNeeds(caller, call[1], "write");
+    const captured = exposed.capture(call, scope);
     for (const { job } of captured.request.operations as readonly Partial<AddJob>[])
       if (job !== undefined) for (const { queue } of job.after) this.#find(caller, "read", queue);
     return captured;

@@ -100,6 +100,7 @@ export function defineCell<Value, In = Value>(
   const parts = { name, kind: KIND.cell, values };
   return defineCollection(name, {
     kind: KIND.cell,
+    options,
     writes: CELL_WRITES,
     remote: { ...remoteCallsOf("cell"), watch: "value" },
     hasCodec: options.codec !== undefined,
@@ -125,6 +126,7 @@ export function defineOnce<Value, In = Value>(
   const parts = { name, kind: KIND.once, values };
   return defineCollection(name, {
     kind: KIND.once,
+    options,
     writes: ONCE_WRITES,
     remote: remoteCallsOf("once"),
     hasCodec: options.codec !== undefined,

@@ -147,6 +147,7 @@ export function defineList<Value, In = Value>(
   const parts = { name, values, lengthMax: maxLength ?? 0 };
   return defineCollection(name, {
     kind: KIND.list,
+    options,
     writes: WRITES,
     remote: {
       ...remoteCallsOf("list"),

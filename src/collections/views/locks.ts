@@ -101,6 +101,7 @@ export function defineLocks<KeyType extends Key = string>(
   };
   return defineCollection(name, {
     kind: KIND.locks,
+    options,
     writes: WRITES,
     remote: { ...remoteCallsOf("locks"), lockRequestOf },
     view: (access) => new LocksView<KeyType>(access, name, lockRequestOf, keys),

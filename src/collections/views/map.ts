@@ -220,6 +220,7 @@ export function defineMap<KeyType extends Key = string, Value = unknown, In = Va
   const parts = { name, kind: KIND.map, keys: options.keys, values };
   return defineCollection(name, {
     kind: KIND.map,
+    options,
     writes: WRITES,
     remote: {
       ...remoteCallsOf("map"),

@@ -116,6 +116,7 @@ export function defineSet<KeyType extends Key = string>(
   };
   return defineCollection(name, {
     kind: KIND.set,
+    options,
     writes: WRITES,
     remote: {
       ...remoteCallsOf("set"),
