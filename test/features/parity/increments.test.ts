@@ -49,6 +49,26 @@ withSchemas("a sum is validated even if the schema forbids 0, or after other wri
   deepEqual([await floors.get("new"), await left.get("tea")], [undefined, 0]);
 });
 
+const price = z
+  .string()
+  .regex(/^\d+\.\d\d$/)
+  .transform((text) => Number(text.replace(".", "")));
+const Texts = defineMap("texts", { schema: price });
+const Cents = defineMap("cents", { schema: z.union([z.number().int().min(0), price]) });
+
+parity(
+  "if a schema takes only text, `increment` names a fix that works",
+  async (from) => {
+    const [texts, cents] = [from.collection(Texts), from.collection(Cents)];
+    await Promise.all([texts.set("tea", "4.50"), cents.set("tea", "4.50")]);
+    const failing = (texts as unknown as typeof cents).increment("tea", 5);
+    await rejects(failing, { code: "schema-rejected", message: /must also accept numbers/ });
+    equal(await resultOf(cents.increment("tea", 5)), 455);
+    await rejects(cents.increment("tea", -456), { code: "schema-rejected", message: /^(?!.*accept numbers)/ });
+  },
+  [Texts, Cents],
+);
+
 withSchemas("an increment with a schema sets a lifetime only for a new key", async (from, { sleep }) => {
   const left = from.collection(Left);
   const hit = () => resultOf(left.increment("hits", 1, { ttlMs: 1_000 }));
