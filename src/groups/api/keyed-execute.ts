@@ -69,15 +69,18 @@ async function sendOrLookUp(
   try {
     return await calls.submit([command], options, resultOf, key);
   } catch (error) {
-    // The first call may have come before the limit was reached, or passed the schema of its time or build.
-    const isUnsent = MosaikError.is(error, "group-full", "schema-rejected", "bad-option");
-    if (!isUnsent && !isResultLost(error)) throw error;
+    // The first call may have come before the limit was reached, or met the schema and the builds of its time.
+    const isRefused = MosaikError.is(error, "group-full", "schema-rejected", "bad-option", "command-unsupported");
+    if (!isRefused && !isResultLost(error)) throw error;
     const { signal, timeoutMs = parts.timeoutMs } = options;
     const deadline = { signal, timeoutMs: Math.max(1, timeoutMs - (env.clock.monotonicMs() - beginMs)) };
     const query = outboxQuery(({ keys }) => keys?.outcomeFor(key, parts.member.timeMs)?.first);
-    const { position, result } = await (isUnsent
-      ? calls.query(query, deadline)
-      : calls.query(query, { ...deadline, consistency: "weak" }).catch(() => Promise.reject(error)));
+    const { position, result } = await calls
+      .query(query, { ...deadline, consistency: isRefused ? "strong" : "weak" })
+      .catch((cause: unknown) => {
+        // A caller would take the other refusals as final. `command-unsupported` may have used up the deadline.
+        throw isRefused && !MosaikError.is(error, "command-unsupported") ? cause : error;
+      });
     const first = result as NotRun["first"] | undefined;
     // A command that may have run must not be reported as `key-reused`.
     if (first === undefined || (first === null && (error as MosaikError).outcome !== "not-applied")) throw error;

@@ -1,12 +1,14 @@
 // Idempotency keys outlast deploys, and go with their effects into backups.
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { it } from "node:test";
+import { z } from "zod";
+import { command, defineMachine } from "../../../../src/index.ts";
 import { checkHistory, recordHistory } from "../../../../src/testing/index.ts";
 import { expectErrors, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
 import { collect } from "../../sqlite/backup-kit.ts";
-import { NAMES } from "../outbox-kit.ts";
-import { countOf, pay, till, tillsOf } from "./keys-kit.ts";
+import { NAMES, serviceOf } from "../outbox-kit.ts";
+import { countOf, HOUR_MS, pay, type Till, till, tillsOf } from "./keys-kit.ts";
 
 const WITHOUT = { idempotency: undefined };
 
@@ -36,6 +38,24 @@ for (const version of [1, 2])
     await nodes.sleep(10_000);
     for (const name of NAMES) deepEqual(nodes.network(name).status().problems, []);
   });
+
+scenario(
+  "while a voter lacks an input field, a new key with that field fails, but a repeat is answered",
+  async (nodes) => {
+    const build = (input: z.ZodType<object>) =>
+      defineMachine("shop", {
+        idempotency: { keepMs: HOUR_MS },
+        state: () => ({ count: 0 }),
+        commands: { pay: command(input, (state) => ({ number: ++state.count })) },
+      });
+    const { startAll, deploy } = serviceOf(nodes, 3);
+    const ada = (await startAll(build(z.object({ cents: z.number().optional() })))) as unknown as Till;
+    await pay(ada, "a");
+    await deploy("cyd", build(z.object({})));
+    await rejects(pay(ada, "b"), { code: "command-unsupported", outcome: "not-applied", message: /cents/ });
+    equal(await pay(ada, "a"), 1);
+  },
+);
 
 scenario("a forgotten `version` and a removed `idempotency` are named, and a rollback undoes both", async (nodes) => {
   const { start, deploy } = tillsOf(nodes, 1);
