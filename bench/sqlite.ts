@@ -24,7 +24,7 @@ import { sqliteApp } from "./sqlite-app.ts";
 interface Workload {
   readonly case: string;
   readonly metric: string;
-  readonly operation: "insert" | "read" | "weakRead" | "mixed" | "transfer" | "importRows";
+  readonly operation: "insert" | "read" | "weakRead" | "mixed" | "transfer" | "repeatableTransfer" | "importRows";
   readonly inFlight: number;
   /** One short call at a time, which is measured both cold and warm. */
   readonly isLone?: true;
@@ -44,6 +44,7 @@ const WORKLOADS: readonly Workload[] = [
   { case: "read-64", metric: "strong reads by key", operation: "read", inFlight: 64, target: 3 },
   { case: "weak-read-64", metric: "weak reads by key", operation: "weakRead", inFlight: 64, target: 6 },
   { case: "transaction-16", metric: "transactions of four statements", operation: "transfer", inFlight: 16 },
+  { case: "optimistic-16", metric: "optimistic transactions", operation: "repeatableTransfer", inFlight: 16 },
   { case: "mixed-16", metric: "90% strong reads and 10% inserts", operation: "mixed", inFlight: 16 },
   {
     case: "transaction-1000",

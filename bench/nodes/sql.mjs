@@ -19,7 +19,7 @@ const TOTALS = "SELECT (SELECT count(*) FROM events) AS events, (SELECT sum(bala
 
 const anyAccount = () => Math.floor(Math.random() * ACCOUNTS);
 
-/** A subclass has `query(sql, params, isWeak)`, which returns the rows, and a serializable `transaction(work)`, which passes `work` a `query`. */
+/** A subclass has `query(sql, params, isWeak)`, which returns the rows, and a serializable `transaction(work, mayRepeat)`, which passes `work` a `query`. */
 export class SqlWorkloads {
   #events = 0;
   #wrongReads = 0;
@@ -59,7 +59,11 @@ export class SqlWorkloads {
     });
   }
 
-  transfer() {
+  repeatableTransfer() {
+    return this.transfer(true);
+  }
+
+  transfer(mayRepeat) {
     const from = anyAccount();
     const to = (from + 1 + (anyAccount() % (ACCOUNTS - 1))) % ACCOUNTS;
     return this.transaction(async (query) => {
@@ -67,7 +71,7 @@ export class SqlWorkloads {
       const [target] = await query(READ, [to]);
       await query(UPDATE, [source.balance - 1, from]);
       await query(UPDATE, [target.balance + 1, to]);
-    });
+    }, mayRepeat === true);
   }
 
   async isCorrect() {

@@ -15,7 +15,6 @@ import {
   mosaikError,
   OpenWaits,
   orAborted,
-  recordSideEffect,
   requireCalls,
   type Wait,
   whenAborted,
@@ -169,12 +168,10 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   send(value: In, options?: Deadline): Promise<void> {
-    recordSideEffect(this.#node.name);
     return sendTracer.isActive ? this.#traceSend(value, options) : this.#sendOne(value, options);
   }
 
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Deadline): Promise<void> {
-    recordSideEffect(this.#node.name);
     const run = async (): Promise<void> => {
       this.checkOptions(options);
       const limits = { ...options };
@@ -184,7 +181,6 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   trySend(value: In): "queued" | "full" | "offline" {
-    recordSideEffect(this.#node.name);
     return sendTracer.isActive ? this.#traceTrySend(value) : this.#trySend(value);
   }
 

@@ -18,7 +18,6 @@ import {
   type MosaikError,
   mosaikError,
   orAborted,
-  recordSideEffect,
   type Subscription,
   showAs,
 } from "../env/index.ts";
@@ -75,7 +74,6 @@ export class TopicHandle<In, Out> implements Topic<In, Out> {
       checkChannel("channel", channel);
       if (options !== undefined) checkOptions(options, DEADLINE);
       this.#assertUsable(options?.signal);
-      recordSideEffect(channel);
       const waiting =
         options?.timeoutMs === undefined
           ? this.#topic.publish(channel, value, options?.signal)

@@ -4,6 +4,9 @@
  * Keep the `sync`. Without it, other nodes can accept a session right after its logout. For the same reason, leave
  * `session.cookieCache` off, because better-auth then trusts the cookie without reading the store.
  *
+ * If `database` is a mosaik database, leave its `transaction` option off. Otherwise better-auth hashes each new password
+ * under the writer lock, and all other writes wait for that.
+ *
  * If the store fails, better-auth's request handler can reject. With `node:http` or Express 4, catch that rejection, or
  * it ends the process.
  */

@@ -1,4 +1,4 @@
-import { allowUnhandled, type Env, MosaikError, recordSideEffect } from "../../env/index.ts";
+import { allowUnhandled, type Env, MosaikError } from "../../env/index.ts";
 import { commandKeyOf, outcomeOfRepeat } from "../calls/keyed-calls.ts";
 import { type MayStayUnhandled, resultOf } from "../calls/pending-call.ts";
 import { isReasonLost } from "../calls/proposer-errors.ts";
@@ -46,7 +46,6 @@ export function executeWithKey(
 async function countedCall(parts: KeyedParts, command: unknown, options: ExecuteOptions): Promise<Positioned<unknown>> {
   const { outcomes } = parts.member.stats;
   const beginUs = parts.env.clock.monotonicUs();
-  recordSideEffect(parts.name);
   try {
     const answer = await sendOrLookUp(parts, command, options);
     outcomes.onSuccess(beginUs);

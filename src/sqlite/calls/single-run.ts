@@ -1,33 +1,17 @@
 /**
- * A transaction whose callback runs at most once, as the users of an ORM expect. Like a connection's, it takes the
- * writer lock first. Unlike that, it takes part in group commit, because its result or its error can be held back until
- * everything that it has seen is committed.
+ * A transaction whose callback runs at most once, which is the default. Like a connection's, it takes the writer lock
+ * first. Unlike that, it takes part in group commit, because its result or its error can be held back until everything
+ * that it has seen is committed.
  */
 import type { Env, MosaikError } from "../../env/index.ts";
-import type { CallOptions, Queryable } from "../types.ts";
 import { isConflict, rejection } from "./results.ts";
 import { type LevelContext, Transaction } from "./transaction.ts";
 import { TransactionLock } from "./transaction-lock.ts";
 import type { TransactionRequest } from "./transaction-retries.ts";
 
-/** The key of an internal option. It is global, because the handle may come from another copy of this module. */
-const ONCE = Symbol.for("mosaik.sqlite-once/1");
-
 const LOST_LOCK =
   "either a write that it made outside of `tx` changed what it had read, or it lost the writer lock to a failover or a long pause. " +
   "Write through `tx`, and retry the transaction if its callback is safe to repeat";
-const DROPPED_OPTIONS = "the database's wrapper must pass the options of `transaction` on";
-
-/** Like `outer.transaction`, but never calls `work` twice, even if an application's wrapper drops the options. */
-export function transactOnce<T>(outer: Queryable, work: (tx: Queryable) => Promise<T>): Promise<T> {
-  let runs = 0;
-  const options = { [ONCE]: true } as CallOptions;
-  return outer.transaction((tx) => (runs++ === 0 ? work(tx) : Promise.reject(notApplied(DROPPED_OPTIONS))), options);
-}
-
-export function asksForSingleRun(options: CallOptions): boolean {
-  return ONCE in Object(options);
-}
 
 export async function runOnce<T>(env: Env, context: LevelContext, request: TransactionRequest<T>): Promise<T> {
   const { runner, call, work, maxSteps } = request;

@@ -4,7 +4,7 @@ import { Engine } from "../../../src/sqlite/file/engine.ts";
 import type { Database, Queryable } from "../../../src/sqlite/index.ts";
 import { durationOf } from "../topics/kit.ts";
 import { concurrently, makeHot, order, withShop } from "./group-commit-kit.ts";
-import { column } from "./kit.ts";
+import { column, OPTIMISTIC } from "./kit.ts";
 import { replacing } from "./member-kit.ts";
 
 async function increment(tx: Queryable): Promise<number> {
@@ -26,7 +26,7 @@ describe("a hot write", () => {
           (dbs[at % 3] as Database).transaction((tx) => {
             runs[at] = (runs[at] ?? 0) + 1;
             return work(tx);
-          }),
+          }, OPTIMISTIC),
         );
         deepEqual(
           results.sort(),
@@ -39,10 +39,10 @@ describe("a hot write", () => {
     withShop(async ({ sim, dbs: [db] }) => {
       const commandsOfOrder = async (): Promise<number> => {
         const { position } = db.group;
-        await db.transaction(order);
+        await db.transaction(order, OPTIMISTIC);
         return db.group.position - position;
       };
-      for (let round = 0; round < 10; round++) await concurrently(2, () => db.transaction(order));
+      for (let round = 0; round < 10; round++) await concurrently(2, () => db.transaction(order, OPTIMISTIC));
       equal(await commandsOfOrder(), 1);
       await makeHot(db);
       equal(await commandsOfOrder(), 2);
@@ -55,9 +55,11 @@ describe("a hot write", () => {
       await makeHot(db);
       await using holder = other.connect();
       await holder.query("BEGIN");
-      await concurrently(40, () => rejects(db.transaction(order, { timeoutMs: 200 }), { code: "command-rejected" }));
+      await concurrently(40, () =>
+        rejects(db.transaction(order, { timeoutMs: 200, optimistic: true }), { code: "command-rejected" }),
+      );
       await holder.query("ROLLBACK");
-      equal(await other.transaction(order, { timeoutMs: 900 }), 13);
+      equal(await other.transaction(order, { timeoutMs: 900, optimistic: true }), 13);
     }));
 
   it("lets plain writes and reads pass a long line of slow callbacks", () =>
@@ -69,7 +71,7 @@ describe("a hot write", () => {
           void sim.sleep(100).then(() => push.call(this, requests));
         };
       await replacing(Engine.prototype, "push", slowly, async () => {
-        const orders = concurrently(32, () => db.transaction(order, { timeoutMs: 60_000 }));
+        const orders = concurrently(32, () => db.transaction(order, { timeoutMs: 60_000, optimistic: true }));
         await sim.sleep(1_000);
         const calls = ["INSERT INTO log VALUES (NULL)", "SELECT 1"];
         await Promise.all(dbs.flatMap((one) => calls.map((sql) => one.query(sql, [], { timeoutMs: 2_000 }))));
@@ -83,7 +85,7 @@ describe("a write from the context of a callback that holds the lock", () => {
   const AUDIT = "INSERT INTO log VALUES (NULL)";
   const WRITES = {
     query: (db: Database) => db.query(AUDIT),
-    transaction: (db: Database) => db.transaction((tx) => tx.query(AUDIT)),
+    transaction: (db: Database) => db.transaction((tx) => tx.query(AUDIT), OPTIMISTIC),
     connection: async (db: Database) => {
       await using connection = db.connect();
       await connection.exec(`BEGIN; ${AUDIT}; COMMIT`);
@@ -95,7 +97,7 @@ describe("a write from the context of a callback that holds the lock", () => {
     return db.transaction(async (tx) => {
       await increment(tx);
       return ++runs < 3 ? db.query("UPDATE counter SET n = n + 1") : work(tx);
-    });
+    }, OPTIMISTIC);
   }
 
   for (const [name, write] of Object.entries(WRITES))
@@ -120,9 +122,9 @@ describe("a write from the context of a callback that holds the lock", () => {
   it("does not stall other transactions, and commits once they have ended", () =>
     withShop(async ({ dbs: [db] }) => {
       const others = concurrently(8, async () => {
-        for (let n = 0; n < 8; n++) await db.transaction(order, { timeoutMs: 900 });
+        for (let n = 0; n < 8; n++) await db.transaction(order, { timeoutMs: 900, optimistic: true });
       });
-      const audited = db.transaction(async (tx) => [await order(tx, "audited"), await db.query(AUDIT)]);
+      const audited = db.transaction(async (tx) => [await order(tx, "audited"), await db.query(AUDIT)], OPTIMISTIC);
       const [[id]] = await Promise.all([audited, others]);
       deepEqual(await column(db, "SELECT id FROM orders WHERE tag = 'audited'"), [id]);
     }));

@@ -67,10 +67,13 @@ it("the handles of two copies share a member, retry after a conflict, and keep a
   const one = first.openDatabase(network, first.defineDatabase("orders", { migrations }), { expect: 1 });
   const other = second.openDatabase(network, second.defineDatabase("orders", { migrations }), { expect: 1 });
   let runs = 0;
-  await other.transaction(async (tx) => {
-    await tx.query("INSERT INTO orders SELECT 'after ' || count(*) FROM orders RETURNING item");
-    if (++runs <= 2) await one.query("INSERT INTO orders VALUES (?)", [`run ${runs}`]);
-  });
+  await other.transaction(
+    async (tx) => {
+      await tx.query("INSERT INTO orders SELECT 'after ' || count(*) FROM orders RETURNING item");
+      if (++runs <= 2) await one.query("INSERT INTO orders VALUES (?)", [`run ${runs}`]);
+    },
+    { optimistic: true },
+  );
   deepEqual(await column(one, "SELECT item FROM orders ORDER BY rowid"), ["run 1", "run 2", "after 2"]);
   const failing = other.transaction(async function insertDuplicate() {
     await one.query("INSERT INTO orders VALUES ('run 1')");

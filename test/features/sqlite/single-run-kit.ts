@@ -1,8 +1,8 @@
-/** The same transaction in each ORM, and orders whose callbacks count their runs. */
+/** The same transaction on the database and in each ORM, and orders whose callbacks count their runs. */
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as kysely from "kysely";
-import { type Database, drizzleOf, kyselyOf, type OrmOptions } from "../../../src/sqlite/index.ts";
+import { type Database, drizzleOf, kyselyOf, type OrmOptions, type Queryable } from "../../../src/sqlite/index.ts";
 
 export type Run = (text: string) => Promise<unknown[]>;
 export interface Orm {
@@ -11,6 +11,13 @@ export interface Orm {
 }
 
 export const ORMS = {
+  plain(db: Database, options?: OrmOptions): Orm {
+    const on =
+      (target: Queryable): Run =>
+      async (text) =>
+        (await target.query(text)).rows;
+    return { root: on(db), transaction: (work) => db.transaction((tx) => work(on(tx)), options) };
+  },
   Drizzle(db: Database, options?: OrmOptions): Orm {
     const orm = drizzleOf(drizzle, db, options);
     return {
@@ -38,7 +45,7 @@ export async function increment(run: Run, between: () => Promise<unknown>): Prom
 }
 
 /**
- * Starts increments concurrently, spread over the databases and both ORMs.
+ * Starts increments concurrently, spread over the databases and `ORMS`.
  *
  * @returns the runs of all callbacks
  */
@@ -47,10 +54,11 @@ export async function incrementAll(
   count: number,
   between: (orm: Orm, db: Database) => Promise<unknown>,
 ): Promise<number> {
+  const styles = Object.values(ORMS);
   let runs = 0;
   const start = (_: unknown, at: number): Promise<void> => {
     const db = dbs[at % dbs.length] as Database;
-    const orm = at % 2 === 0 ? ORMS.Drizzle(db) : ORMS.Kysely(db);
+    const orm = (styles[Math.floor(at / dbs.length) % styles.length] as typeof ORMS.plain)(db);
     return orm.transaction((run) => {
       runs++;
       return increment(run, () => between(orm, db));

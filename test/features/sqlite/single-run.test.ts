@@ -1,13 +1,12 @@
-// The callback of an ORM's transaction runs at most once, and still takes part in group commit.
-import { deepEqual, doesNotReject, equal, ok, rejects, throws } from "node:assert/strict";
+// The callback of a transaction runs at most once, and still takes part in group commit.
+import { deepEqual, doesNotReject, equal, ok, rejects } from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { describe, it } from "node:test";
 import * as kysely from "kysely";
-import { transactOnce } from "../../../src/sqlite/calls/single-run.ts";
 import { type Database, kyselyOf, type Queryable } from "../../../src/sqlite/index.ts";
 import { durationOf } from "../topics/kit.ts";
 import { concurrently, order, seesDoomed, withShop } from "./group-commit-kit.ts";
-import { type Cluster, column } from "./kit.ts";
+import { type Cluster, column, OPTIMISTIC } from "./kit.ts";
 import { byRole } from "./member-kit.ts";
 import { AUDIT, increment, incrementAll, ORMS, type Orm, runnerOf, totalsOf } from "./single-run-kit.ts";
 
@@ -32,28 +31,29 @@ it("takes no lock and runs again with `optimistic`", () =>
       let runs = 0;
       await ormOf(db, { optimistic: true }).transaction((run) => increment(run, async () => ++runs === 1 && meddle()));
       equal(runs, 2);
-      throws(() => ormOf(db, { optimistic: "no" as never }), { code: "bad-option", message: /optimistic/ });
+      await rejects(async () => ormOf(db, { optimistic: "no" as never }).transaction(async () => {}), {
+        code: "bad-option",
+        message: /optimistic/,
+      });
     }
-    deepEqual(await totalsOf(db), { counter: 22, audits: 0 });
+    deepEqual(await totalsOf(db), { counter: 33, audits: 0 });
   }, ALONE));
 
-it("fails instead of running again behind a wrapper that drops the options", () =>
+it("runs once behind a wrapper that drops the options", () =>
   withShop(async ({ sim, dbs: [db] }) => {
-    const wrap = (transaction: Database["transaction"]) => ORMS.Drizzle({ query: db.query, transaction } as Database);
+    const transaction: Database["transaction"] = (work) => db.transaction(work);
+    const orm = ORMS.Drizzle({ query: db.query, transaction } as Database);
     let runs = 0;
-    const twice = (orm: Orm) =>
-      concurrently(2, () => orm.transaction((run) => increment(run, () => sim.sleep(10 + ++runs))));
-    await twice(wrap((work, options) => db.transaction(work, { ...options, timeoutMs: 5_000 })));
-    await rejects(twice(wrap((work) => db.transaction(work))), { ...BUSY, message: /wrapper must pass the options/ });
-    equal(runs, 4);
+    await concurrently(2, () => orm.transaction((run) => increment(run, () => sim.sleep(10 + ++runs))));
+    deepEqual([runs, await totalsOf(db)], [2, { counter: 2, audits: 0 }]);
   }, ALONE));
 
 describe("a call from the callback that is not part of the transaction", () => {
   const CALLS: Record<string, (orm: Orm, db: Database) => Promise<unknown>> = {
     "writes on the root": ({ root }) => concurrently(5, () => root(AUDIT)),
-    "ORM transactions with writes on the root": (orm) =>
+    "transactions with writes on the root": (orm) =>
       concurrently(5, () => orm.transaction((run) => run("SELECT n FROM counter").then(() => orm.root(AUDIT)))),
-    "optimistic transactions": (_, db) => concurrently(5, () => db.transaction((tx) => tx.query(AUDIT))),
+    "optimistic transactions": (_, db) => concurrently(5, () => db.transaction((tx) => tx.query(AUDIT), OPTIMISTIC)),
     "transactions of connections": (_, db) =>
       concurrently(5, async () => {
         await using connection = db.connect();
@@ -80,7 +80,7 @@ describe("a call from the callback that is not part of the transaction", () => {
   it("keeps its order, and stays if the transaction rolls back", () =>
     withShop(async ({ dbs: [db] }) => {
       const large = new Uint8Array(1_100_000);
-      const failed = transactOnce(db, async (tx) => {
+      const failed = db.transaction(async (tx) => {
         await order(tx);
         await Promise.all([db.query("INSERT INTO log VALUES (length(?))", [large]), db.query(AUDIT)]);
         throw new Error("sold out");
@@ -181,7 +181,7 @@ describe("a slow callback", () => {
           await order(tx);
           await sim.sleep(900);
         };
-        const all = concurrently(16, () => transactOnce(db, slow).then(() => commits++, String));
+        const all = concurrently(16, () => db.transaction(slow).then(() => commits++, String));
         await sim.sleep(100);
         if (end !== "the deadline") await (end.includes("network") ? node.network : db).close();
         await all;
@@ -237,13 +237,10 @@ describe("group commit", () => {
   /** Runs `work` in a group, behind a transaction that `abort` ends before its commit is sent. */
   function behindDoomed<T>({ dbs: [db] }: Cluster, work: (tx: Queryable, abort: () => void) => Promise<T>): Promise<T> {
     const controller = new AbortController();
-    const { signal } = controller;
-    const abortable = {
-      ...db,
-      transaction: (own, options) => db.transaction(own, { ...options, signal }),
-    } as Queryable;
-    transactOnce(abortable, (tx) => tx.query("INSERT INTO log VALUES ('doomed')")).catch(() => {});
-    return transactOnce(db, (tx) => work(tx, () => controller.abort()));
+    db.transaction((tx) => tx.query("INSERT INTO log VALUES ('doomed')"), { signal: controller.signal }).catch(
+      () => {},
+    );
+    return db.transaction((tx) => work(tx, () => controller.abort()));
   }
 
   it("shares round trips, whether callbacks write, throw or only read", () =>
@@ -253,7 +250,7 @@ describe("group commit", () => {
       cluster.sim.link(leader.node, followers, { delayMs: 20 });
       const declined = (tx: Queryable) => order(tx).then((id) => (id > 17 ? Promise.reject(new Error("no")) : id));
       for (const work of [order, declined, seesDoomed] as ((tx: Queryable) => Promise<unknown>)[]) {
-        const all = () => concurrently(16, () => transactOnce(follower.db, work).catch(() => {}));
+        const all = () => concurrently(16, () => follower.db.transaction(work).catch(() => {}));
         const ms = await durationOf(follower.node, all);
         ok(ms < 200, `${work.name} took ${ms} ms`);
       }
@@ -267,7 +264,7 @@ describe("group commit", () => {
         await order(tx);
         await tx.query("INSERT INTO log VALUES ('doomed')");
       });
-      const next = transactOnce(db, order);
+      const next = db.transaction(order);
       await rejects(failed, /UNIQUE/);
       deepEqual((await db.query("SELECT tag FROM log", [], { consistency: "weak" })).rows, [{ tag: "doomed" }]);
       deepEqual([await next, await column(db, "SELECT id FROM orders")], [1, [1]]);

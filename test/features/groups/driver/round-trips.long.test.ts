@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { defineLocks, defineMachine, defineMap, defineQueue, type Network } from "../../../../src/index.ts";
 import type { Sim, SimApp } from "../../../../src/sim/index.ts";
-import { defineDatabase, openDatabase } from "../../../../src/sqlite/index.ts";
+import { defineDatabase, openDatabase, type Queryable } from "../../../../src/sqlite/index.ts";
 import { FIRST_SEED } from "../../../support/seeds.ts";
 import { simulate } from "../../../support/simulate.ts";
 
@@ -57,14 +57,13 @@ const ROWS: Record<string, readonly Operation[]> = {
   ],
   "`execute`": [({ counter }) => counter.execute({ add: 1 })],
   "`locks.run`": [({ shop }) => shop.collection(defineLocks("orders")).run("o-1", () => {})],
-  "A SQL transaction": [
-    ({ db }) =>
-      db.transaction(async (tx) => {
-        await tx.query("SELECT count(*) FROM orders");
-        await tx.query("INSERT INTO orders DEFAULT VALUES");
-      }),
-  ],
+  "A SQL transaction": [({ db }) => db.transaction(order), ({ db }) => db.transaction(order, { optimistic: true })],
 };
+
+async function order(tx: Queryable): Promise<void> {
+  await tx.query("SELECT count(*) FROM orders");
+  await tx.query("INSERT INTO orders DEFAULT VALUES");
+}
 
 /** The first call also opens a session or creates a collection, so the second one counts. */
 async function roundTripsOf(sim: Sim, network: Network, call: () => Promise<unknown>): Promise<number> {

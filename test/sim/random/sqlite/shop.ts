@@ -152,7 +152,8 @@ export class Shop {
         .kyselyOf<kysely.Kysely<object>>(kysely, db)
         .transaction()
         .execute((tx) => callback(tx, (sql, params) => tx.executeQuery(kysely.CompiledQuery.raw(sql, params))));
-    return db.transaction((tx) => callback(tx, senderOf(tx)), { signal });
+    const options = { signal, ...(this.#random.chance(3, 4) && home.optimistic) };
+    return db.transaction((tx) => callback(tx, senderOf(tx)), options);
   }
 
   /** The replay cannot tell whether a write that a caller saw was committed only later, but the member's own copy can. */

@@ -160,7 +160,7 @@ export class Teller {
       if (this.#random.chance(1, 4)) await on.query(CLOSE_USED_ACCOUNT, [transfer.source]).catch(ignoreRestriction);
       return inserted;
     };
-    return this.#home.db.transaction(move, options);
+    return this.#home.db.transaction(move, { ...options, ...(this.#random.chance(1, 2) && this.#home.optimistic) });
   }
 
   #transferWrongly(): Promise<void> {
