@@ -640,6 +640,13 @@ export class Proposer {
     proposed.call.onFailed(reason instanceof Error ? reason : unsupported(proposed.call.values, reason));
   }
 
+  /** The error for a command that could not be sent before its deadline. */
+  explainUnsent(values: readonly unknown[], cause?: unknown): MosaikError {
+    const connection = cause === undefined ? this.#connection : undefined;
+    if (connection?.noRoomAt !== undefined) return storageFull(values, connection.noRoomAt);
+    return connection?.isHeld === true ? heldForCopy(values) : noLeaderBeforeDeadline(values, this.#offline(), cause);
+  }
+
   #abandonCall(proposed: ProposedBatch, code: "group-offline" | "closed", cause: unknown): void {
     if (proposed.isAbandoned) return;
     const support = code === "group-offline" && cause === undefined ? proposed.call.support?.(true) : undefined;
@@ -649,11 +656,7 @@ export class Proposer {
       assert(proposed.number === 0, "a waiting call cannot be in a session");
       this.#bytes -= proposed.bytes;
       const { values } = proposed.call;
-      const path = cause === undefined ? this.#connection?.noRoomAt : undefined;
-      if (code === "closed") proposed.call.onFailed(closedBeforeSending(cause));
-      else if (path !== undefined) proposed.call.onFailed(storageFull(values, path));
-      else if (cause === undefined && this.#connection?.isHeld === true) proposed.call.onFailed(heldForCopy(values));
-      else proposed.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
+      proposed.call.onFailed(code === "closed" ? closedBeforeSending(cause) : this.explainUnsent(values, cause));
     } else if (this.#sent.get(proposed.number) !== undefined) {
       const offline = code === "group-offline" ? this.#offline() : undefined;
       proposed.call.onFailed(outcomeUnknown(this.#makeReceipt(proposed), proposed.call.values, cause, offline));

@@ -52,7 +52,8 @@ export class LockOwners {
   get waitText(): string {
     const text = "the call waited for another transaction's writer lock";
     const slot = holderOf(this.#state);
-    const holder = slot && this.#peers.get(slot.owner);
+    if (slot === undefined) return "the call waited for the group to grant it the writer lock";
+    const holder = this.#peers.get(slot.owner);
     if (holder === undefined) return text;
     const seconds = ((this.#clock.monotonicMs() - this.#heldSinceMs) / 1_000).toFixed(1);
     return `${text}, which ${this.#events()?.describe(holder)} has held for ${seconds} s`;
