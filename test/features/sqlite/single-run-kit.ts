@@ -8,6 +8,7 @@ export type Run = (text: string) => Promise<unknown[]>;
 export interface Orm {
   readonly root: Run;
   transaction<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  readOnly<T>(work: (run: Run) => Promise<T>): Promise<T>;
 }
 
 export const ORMS = {
@@ -16,18 +17,33 @@ export const ORMS = {
       (target: Queryable): Run =>
       async (text) =>
         (await target.query(text)).rows;
-    return { root: on(db), transaction: (work) => db.transaction((tx) => work(on(tx)), options) };
+    return {
+      root: on(db),
+      transaction: (work) => db.transaction((tx) => work(on(tx)), options),
+      readOnly: (work) => db.transaction((tx) => work(on(tx)), { ...options, readOnly: true }),
+    };
   },
   Drizzle(db: Database, options?: OrmOptions): Orm {
     const orm = drizzleOf(drizzle, db, options);
     return {
       root: async (text) => orm.all(sql.raw(text)),
       transaction: (work) => orm.transaction((tx) => work(async (text) => tx.all(sql.raw(text)))),
+      readOnly: (work) =>
+        orm.transaction((tx) => work(async (text) => tx.all(sql.raw(text))), { accessMode: "read only" }),
     };
   },
   Kysely(db: Database, options?: OrmOptions): Orm {
     const orm = kyselyOf<kysely.Kysely<object>>(kysely, db, options);
-    return { root: runnerOf(orm), transaction: (work) => orm.transaction().execute((tx) => work(runnerOf(tx))) };
+    return {
+      root: runnerOf(orm),
+      transaction: (work) => orm.transaction().execute((tx) => work(runnerOf(tx))),
+      readOnly: (work) =>
+        orm
+          .transaction()
+          .setAccessMode("read only")
+          .setIsolationLevel("serializable")
+          .execute((tx) => work(runnerOf(tx))),
+    };
   },
 };
 
