@@ -3,6 +3,7 @@
  * real connection.
  */
 import type { Wait } from "../../env/index.ts";
+import { LAST_ID } from "../calls/arguments.ts";
 import { convertBlobs, rejection } from "../calls/results.ts";
 import type { Database, DatabaseConnection, Parameter, Queryable } from "../types.ts";
 
@@ -25,7 +26,6 @@ interface QueryResult {
 
 export type Target = Pick<Queryable, "query" | "batch">;
 
-const LAST_ID = ["SELECT last_insert_rowid() AS id"] as const;
 /** Building an index takes long. Other writes wait meanwhile, as they do for the database's own migrations. */
 const MIGRATOR = { transactionTimeoutMs: 600_000 } as const;
 /** Enough to rebuild and check the tables of a database of about a gigabyte. */

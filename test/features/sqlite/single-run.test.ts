@@ -48,6 +48,20 @@ it("runs once behind a wrapper that drops the options", () =>
     deepEqual([runs, await totalsOf(db)], [2, { counter: 2, audits: 0 }]);
   }, ALONE));
 
+it("counts only the application's statements toward the limit of a Kysely transaction", () =>
+  withShop(async ({ dbs: [db] }) => {
+    const orm = kyselyOf<kysely.Kysely<{ orders: { id: number; tag?: string } }>>(kysely, db);
+    let statements = 0;
+    const endless = orm.transaction().execute(async (tx) => {
+      const insert = tx.insertInto("orders").values({ id: 1 });
+      const upsert = insert.onConflict((conflict) => conflict.column("id").doUpdateSet({ tag: "again" }));
+      for (; ; statements++)
+        await ([insert, upsert][statements] ?? tx.selectNoFrom(({ lit }) => lit(1).as("one"))).execute();
+    });
+    await rejects(endless, /at most 1000 statements/);
+    equal(statements, 1_000);
+  }, ALONE));
+
 describe("a call from the callback that is not part of the transaction", () => {
   const CALLS: Record<string, (orm: Orm, db: Database) => Promise<unknown>> = {
     "writes on the root": ({ root }) => concurrently(5, () => root(AUDIT)),
