@@ -16,8 +16,8 @@ export type LockUser = () => boolean;
  * Every function in `users` is therefore called after each change, and every `CHECK_EVERY_MS` while any of them is
  * waiting. These calls never happen in the middle of applying a command, so the functions may send commands.
  *
- * For example, the holder crashes while a local write waits. After `LEASE_MS` without a renewal, this class sends a
- * `renew` for a slot that does not exist. Applying it expires the dead holder's slot, and `PlainWrites` resends the
+ * For example, the holder freezes while a local write waits. After `LEASE_MS` without a renewal, this class sends a
+ * `renew` for a slot that does not exist. Applying it expires the holder's slot, and `PlainWrites` resends the
  * write.
  */
 export class LockLine {
@@ -79,12 +79,14 @@ export class LockLine {
   /**
    * Sends a step, which is safe to repeat. Never rejects.
    *
+   * @param owner - the process in whose name it is sent. Default: this one
    * @returns the error, if the step failed
    */
-  async send(step: LockStep): Promise<unknown> {
+  async send(step: LockStep, owner?: string): Promise<unknown> {
     const [group] = this.groups;
+    const caller = owner === undefined ? this.#caller : Buffer.from(owner, "hex");
     try {
-      await group?.execute(this.encode(step) as never, { timeoutMs: LEASE_MS });
+      await group?.execute(encodeLockStep(caller, step) as never, { timeoutMs: LEASE_MS });
       return undefined;
     } catch (cause) {
       return cause;

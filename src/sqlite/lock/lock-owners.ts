@@ -1,14 +1,14 @@
 import type { Clock } from "../../env/index.ts";
 import type { StateFileEvents, WriterLockStats } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { FREE, holderOf, type LockState } from "./writer-lock.ts";
+import { FREE, holderOf, type LockSlot, type LockState } from "./writer-lock.ts";
 
 /** Keeps a report small. The line can have thousands of slots. */
 const WAITERS_MAX = 256;
 
 /**
- * Knows which nodes hold and await the writer lock, for error messages and the status. A slot has only the random id of
- * its process, so this remembers the node that sent the process's lock commands.
+ * Knows which nodes hold and await the writer lock, for error messages, the status and `freeCrashedSlots`. A slot has
+ * only the random id of its process, so this remembers the node that sent the process's lock commands.
  *
  * None of this is replicated. After a snapshot, a member learns the holder from its next renewal, within a second.
  */
@@ -25,7 +25,7 @@ export class LockOwners {
     this.#events = events;
   }
 
-  /** @param owner - the process whose command is being applied, if a command has changed the lock */
+  /** @param owner - the process whose command is being applied, if that process has sent it */
   onChange(state: LockState, owner?: string): void {
     const holder = holderOf(state);
     if (holder !== holderOf(this.#state)) this.#heldSinceMs = this.#clock.monotonicMs();
@@ -35,6 +35,10 @@ export class LockOwners {
     const owners = new Set(state.tickets.map((slot) => slot.owner));
     for (const known of this.#peers.keys()) if (!owners.has(known)) this.#peers.delete(known);
     this.#peers.set(owner, sender);
+  }
+
+  peerOf({ owner }: LockSlot): PeerId | undefined {
+    return this.#peers.get(owner);
   }
 
   /** Undefined unless a transaction holds the lock. */

@@ -43,7 +43,13 @@ export function decodeLockStep(bytes: Uint8Array): Required<LockStep> | undefine
   return Number.isSafeInteger(id) ? { kind, id, command: bytes.subarray(HEAD_BYTES) } : undefined;
 }
 
-/** The id of the process that sent a command. */
+/** The id of the process in whose name a command was sent. */
 export function ownerOf(bytes: Uint8Array): string {
   return bufferOf(bytes).toString("hex", 0, CALLER_BYTES);
+}
+
+/** Like `ownerOf`, but undefined for a step that the leader may have sent in the name of a crashed process. */
+export function authorOf(bytes: Uint8Array): string | undefined {
+  const kind = decodeLockStep(bytes)?.kind;
+  return kind === "release" || kind === "leave" ? undefined : ownerOf(bytes);
 }

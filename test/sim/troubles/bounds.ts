@@ -26,6 +26,7 @@ export const QUICK_CASES: Readonly<Record<string, Bounds>> = {
   "three/none#0": UNHARMED,
   "three/all.rollingRestart#0": { ...TRANSFER, mayFail: ["whileLeader", "topic"] },
   "three/leader.crash#0": { ...TRANSFER, lanes: { timerJob: 1_500, outcome: 1_500, whileLeader: 1_500 } },
+  "three/follower.crashWithLock#0": UNHARMED,
   "three/leader.freeze#0": ELECTION,
   // The reluctant voter writes back to back, so a commit does not need the other follower.
   "reluctant/leader.freeze#2": ELECTION,

@@ -186,6 +186,11 @@ export class Nodes {
       for (const b of others) this.#blocked.add(`${this.#addresses.get(b)}>${this.#addresses.get(a)}`);
   }
 
+  /** Resets the connections between two nodes, and returns their number. */
+  reset(one: string, other: string): number {
+    return this.wire.reset(this.#addresses.get(one) as string, this.#addresses.get(other) as string);
+  }
+
   heal(): void {
     this.#blocked.clear();
     this.wire.wake();

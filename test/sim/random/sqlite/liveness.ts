@@ -10,7 +10,7 @@ import type { Home, Members } from "./members.ts";
 import type { SqlitePlan } from "./plan.ts";
 import type { Shipments } from "./shipments.ts";
 
-/** The guide promises that the writer lock passes on by then. */
+/** The manual promises that the writer lock of a silent holder passes on by then. */
 export const LEASE_MS = 5_000;
 /** A waiting write checks the lock four times a second, and must then be committed. */
 const NOTICE_MS = 1_000;

@@ -68,6 +68,7 @@ const TROUBLES: Readonly<Record<string, Trouble>> = {
       (["leader", "follower", "last"] as const).map((at) => [`${at}.${name}`, { at, act, hit, lengthsMs }]),
     ),
   ),
+  "follower.crashWithLock": { at: "follower", act: faults.crashWithLock, hit: "down", lengthsMs: OUTAGE },
   "follower.cutFromLeader": hitting("follower", faults.cutFromLeader, OUTAGE),
   "all.rollingRestart": onFollower(faults.rollingRestart, BRIEF),
   "all.forgottenConnections": onFollower(faults.allConnectionsForgotten, BEYOND_TIMEOUTS),

@@ -10,6 +10,14 @@ export const crash: Act = async ({ member, deployment, end }) => {
   await member.restart();
 };
 
+/** The member is killed in the middle of a transaction, which holds the database's writer lock. */
+export const crashWithLock: Act = async (scene) => {
+  await scene.member.run(({ app: { db } }) =>
+    db.connect().exec("BEGIN; INSERT OR REPLACE INTO items VALUES ('lost', '')"),
+  );
+  await crash(scene);
+};
+
 export const freeze: Act = async ({ member, end }) => {
   member.pause();
   await end;
