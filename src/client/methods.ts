@@ -1,5 +1,11 @@
 import { groupOfJob, JOB_GROUP, type KindMethods, METHODS } from "../collections/index.ts";
-import { allowUnhandled, badOption, type Deadline, isClosedOrAborted } from "../env/index.ts";
+import {
+  allowUnhandled,
+  assertOutsideRepeatableCallback,
+  badOption,
+  type Deadline,
+  isClosedOrAborted,
+} from "../env/index.ts";
 import { checkOptions, isObject, TIMEOUT_MS } from "./checks.ts";
 import type { ClientConnection } from "./connection.ts";
 import { defined, encode } from "./protocol.ts";
@@ -22,7 +28,10 @@ for (const { reads, pages, keyWrites, writes } of Object.values<KindMethods>(MET
 export function publicMethod<Input extends unknown[], R>(
   run: (...input: Input) => Promise<R>,
 ): (...input: Input) => Promise<R> {
-  return (...input) => allowUnhandled(run(...input), (input.at(-1) as Deadline)?.signal, isClosedOrAborted);
+  return (...input) => {
+    assertOutsideRepeatableCallback();
+    return allowUnhandled(run(...input), (input.at(-1) as Deadline)?.signal, isClosedOrAborted);
+  };
 }
 
 /** The last argument, if it may be options that the client has to handle. */

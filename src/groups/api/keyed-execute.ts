@@ -1,4 +1,4 @@
-import { allowUnhandled, type Env, MosaikError } from "../../env/index.ts";
+import { allowUnhandled, assertOutsideRepeatableCallback, type Env, MosaikError } from "../../env/index.ts";
 import { commandKeyOf, outcomeOfRepeat } from "../calls/keyed-calls.ts";
 import { type MayStayUnhandled, resultOf } from "../calls/pending-call.ts";
 import { isReasonLost } from "../calls/proposer-errors.ts";
@@ -39,6 +39,7 @@ export function executeWithKey(
   options: ExecuteOptions,
   isCounted: boolean,
 ): Promise<Positioned<unknown>> {
+  if (isCounted) assertOutsideRepeatableCallback();
   const answer = (isCounted ? countedCall : sendOrLookUp)(parts, command, options);
   return allowUnhandled(answer, options.signal, parts.mayStayUnhandled);
 }
