@@ -37,7 +37,10 @@ export class WriteBacklog {
     return sent;
   }
 
-  /** @throws `overloaded`, without calling `send` */
+  /**
+   * @param steps - it also waits for the member's earlier writes to their keys
+   * @throws `overloaded`, without calling `send`
+   */
   async whenRoom<T>(caller: Caller, bytes: number, steps: readonly WriteStep[], send: () => Promise<T>): Promise<T> {
     const { member, nowMs, timeMs } = this.#host;
     if (!member.lacksRoom) return send();

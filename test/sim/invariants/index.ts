@@ -80,6 +80,8 @@ export type CollectionsInvariantName =
   | "local-reads"
   /** No `increment` is lost, and no two return the same sum. */
   | "counters"
+  /** While nothing fails, no call lets its turn at a contended key expire. */
+  | "turns-are-used"
   /** The writes of one tick apply in order, each at its own position, with the results of a plain map. A rejection affects no other. */
   | "bursts"
   /** Transfers preserve the total at all times, failed ones leave no trace, and there is no write skew. */

@@ -228,10 +228,14 @@ export class Members {
   /** @throws RunViolation `equal-states` */
   async checkEqualStates(): Promise<void> {
     const { homes } = this;
-    const groups = homes.map(({ node }) => node.group<CollectionsMachine>(WORKLOAD_GROUP));
-    const states = await Promise.all(groups.map((group) => group.query("state", { consistency: "weak" })));
-    const texts = homes.map(({ node }, at) => textOf(this.#buildOf(node), states[at]?.result as CollectionsState));
+    const states = await Promise.all(homes.map((home) => this.stateOf(home)));
+    const texts = homes.map(({ node }, at) => textOf(this.#buildOf(node), states[at] as CollectionsState));
     if (new Set(texts).size > 1) throw new RunViolation("equal-states", texts.join("\n"));
+  }
+
+  async stateOf({ node }: Home): Promise<CollectionsState> {
+    const { result } = await node.group<CollectionsMachine>(WORKLOAD_GROUP).query("state", { consistency: "weak" });
+    return result as CollectionsState;
   }
 
   #scene(): CollectionsEpisodeContext {

@@ -1,5 +1,5 @@
 import { openClient } from "../../../../src/client/internal/index.ts";
-import type { CollectionGroup } from "../../../../src/collections/index.ts";
+import { type CollectionGroup, defineMap } from "../../../../src/collections/index.ts";
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../../src/sim/report.ts";
 import { Simulation } from "../../../../src/sim/simulation.ts";
@@ -10,6 +10,7 @@ import { RENEW_EVERY_MS, serveWithBareMajority, takeEveryLock } from "../collect
 import { HEAL_MS, Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
 import { closeAll, newContext } from "../collections/setup.ts";
+import { expectTurnsUsed } from "../collections/turns.ts";
 import { JOB_EPISODES } from "../jobs/episodes.ts";
 import { drawJobsPlan } from "../jobs/plan.ts";
 import { comes, reportsWaiting } from "../nodes/operators.ts";
@@ -24,7 +25,9 @@ import { FaultyProxy } from "./proxy.ts";
 import { Registers, RegisterWorkload } from "./registers.ts";
 
 const TOKEN = "the-token-of-this-run";
-const COLLECTIONS = [Accounts, Counts, Doors, Journal, Registers, Stamps, Tasks];
+const Visits = defineMap<string, number>("visits");
+const WRITES_PER_RUSH = 4;
+const COLLECTIONS = [Accounts, Counts, Doors, Journal, Registers, Stamps, Tasks, Visits];
 const HOSTS = ["web1", "web2", "web3", "weak"];
 const DRAIN_MS = 120_000;
 
@@ -98,6 +101,7 @@ class GatewayRun {
       for (const operate of this.#operationsOf(actor)) this.#start(actor, operate);
     }
     await this.#awaitPrograms();
+    await this.#rushOneKey(clients);
     // A wrong clock delays each retry of a job by its error.
     correctClock();
     await this.#check();
@@ -122,6 +126,29 @@ class GatewayRun {
     }
     await takeEveryLock(this.#members, [FRONT_DOOR], DRAIN_MS);
     isWaiting = false;
+  }
+
+  /** Members update one key while clients increment it. */
+  async #rushOneKey(clients: readonly Actor[]): Promise<void> {
+    const members = this.#members;
+    const { simulation } = this.context;
+    const update =
+      ({ group }: Home) =>
+      () =>
+        group.collection(Visits).update("all", (count = 0) => count + 1);
+    const writers = [
+      ...[...members.homes, ...members.homes].map(update),
+      ...clients.map(
+        ({ store }) =>
+          () =>
+            store.collection(Visits).increment("all"),
+      ),
+    ];
+    const repeat = async (write: () => Promise<unknown>): Promise<void> => {
+      for (let count = 0; count < WRITES_PER_RUSH; count++) await write();
+    };
+    const state = () => members.stateOf(members.homes[0] as Home);
+    await expectTurnsUsed((ms) => simulation.sleep(ms), state, Promise.all(writers.map(repeat)));
   }
 
   /** A new client, which also has the URLs of the dead members, must get a job done. */
