@@ -25,7 +25,7 @@ export const cell: Kind<Cell<unknown>, typeof defineCell> = {
     }),
     delete: method("write", {}, WRITE, (model) => model.remove(model.items[0]), { otherwise: false }),
     update: method("lone-write", { next }, { ...WRITE, ...LIFETIME }, (model, { next }) => update(model, KEY, next), {
-      call: (update, { next }) => update(nextOf(next)),
+      call: (update, { next }, caller) => update(nextOf(next, caller)),
     }),
   },
   contents: (cell) => cell.entry(),

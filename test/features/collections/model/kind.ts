@@ -12,6 +12,8 @@ export type MethodType = "read" | "wait" | "watch" | "write" | "lone-write" | "l
 
 /** What a custom `call` can use. */
 export interface Caller {
+  /** What the callback of `update` returns to delete, in the release that makes the call. */
+  readonly deletion: unknown;
   readonly self: PeerId;
   /** The leases that the program has acquired, oldest first. */
   readonly leases: { readonly key: unknown; readonly lease: Lease }[];

@@ -16,21 +16,24 @@ import {
   WRITE,
   weighted,
 } from "./inputs.ts";
-import { getter, type Kind, method } from "./kind.ts";
+import { type Caller, getter, type Kind, method } from "./kind.ts";
 import type { Item, Model } from "./model.ts";
 
 export const entryOf = (item: Item | undefined) =>
   item && { value: item.value, position: item.position, expiresInMs: item.lifetime?.ms };
 
-/** What the function of an `update` does. "count" depends on the current value, so a lost update shows. */
+/** What the function of an `update` does. "count" depends on the current value, so a lost update shows. `undefined` deletes. */
 export const next = fc.oneof(weighted<unknown>([4, ["count"]], [1, ["throw", undefined]]), value);
 const count = (now: unknown): number => (typeof now === "number" ? (now % 100) + 1 : 1);
 
-export const nextOf = (action: unknown) => (now: unknown) => {
-  mutate(now);
-  if (action === "throw") throw new Error("thrown");
-  return action === "count" ? count(now) : expand(action);
-};
+export const nextOf =
+  (action: unknown, { deletion }: Caller) =>
+  (now: unknown) => {
+    mutate(now);
+    if (action === "throw") throw new Error("thrown");
+    if (action === undefined) return deletion;
+    return action === "count" ? count(now) : expand(action);
+  };
 
 export function update(model: Model, key: Key, action: unknown): unknown {
   const old = model.find(key);
@@ -139,7 +142,7 @@ export const map: Kind<ReplicatedMap<Key, unknown>, typeof defineMap> = {
       { ...WRITE, ...LIFETIME },
       (model, { key, next }) => update(model, key, next),
       {
-        call: (update, { key, next }) => update(key, nextOf(next)),
+        call: (update, { key, next }, caller) => update(key, nextOf(next, caller)),
       },
     ),
     increment: method(

@@ -3,6 +3,7 @@ import { deepEqual, equal, fail, ok, throws } from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import type * as collections from "../../../../src/collections/index.ts";
 import { MosaikError, type Subscription } from "../../../../src/env/index.ts";
+import { DELETE } from "../../../../src/index.ts";
 import * as builds from "../../../compat/builds/builds.ts";
 import { Nodes } from "../../../support/groups/nodes.ts";
 import { AHEAD_MS, CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
@@ -53,7 +54,7 @@ export async function run(steps: readonly Step[], hasCodec: boolean, seed: numbe
       nodes,
       group,
       leader,
-      { self: networks[0].peerId, leases: [] },
+      { self: networks[0].peerId, leases: [], deletion: cast.follower === builds.CURRENT ? DELETE : undefined },
       words,
       hasCodec ? { codec: CODEC } : {},
     );
