@@ -20,11 +20,12 @@ export function isDeployed(options: Pick<CheckedOptions, "listen">, nodeEnv: str
  */
 export function deploymentOf(
   options: CheckedOptions,
-): Pick<CheckedOptions, "isDeployed" | "ignoresDataDir" | "storage"> {
+): Pick<CheckedOptions, "isDeployed" | "ignoresDataDir" | "storage" | "acceptHistory"> {
   const settings = new NodeSettings();
   return {
     isDeployed: isDeployed(options, settings.given("NODE_ENV")?.text),
     ignoresDataDir: options.dataDir === undefined && settings.given("MOSAIK_DATA_DIR") !== undefined,
     storage: options.storage ?? (options.dataDir === undefined ? settings.parseStorage() : undefined),
+    acceptHistory: settings.parseAcceptHistory(),
   };
 }

@@ -7,6 +7,7 @@ const RULE = ["ROOTS_FILE", "NAMES", "KEYS_FILE", ...CLAIMS];
 /** The variables that a node or a command reads. */
 export const VARIABLE_NAMES: readonly string[] = [
   ..."NETWORK BOOTSTRAP LISTEN ADVERTISE RELAY ZONE TAGS LOG DATA_DIR STORAGE EXPECT FORMATION WORKERS".split(" "),
+  "ACCEPT_HISTORY",
   ..."SECRET SECRET_FILE SECRETS_FILE".split(" ").flatMap((name) => [name, `GROUP_${name}`]),
   ..."CERTIFICATE_FILE CERTIFICATE_KEY_FILE KUBERNETES_TICKET ISSUER_KEY_FILE TICKET_PROGRAM".split(" "),
   ...CLAIMS.map((name) => `TICKET_${name}`),

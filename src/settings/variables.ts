@@ -131,6 +131,15 @@ export class NodeSettings {
     );
   }
 
+  /** @throws `bad-option` */
+  parseAcceptHistory(): readonly number[] | undefined {
+    const text = this.given("MOSAIK_ACCEPT_HISTORY")?.text;
+    if (text === undefined || /^\d{1,9}(\s*,\s*\d{1,9})*$/.test(text)) return text?.split(",").map(Number);
+    throw wrongSetting(
+      "MOSAIK_ACCEPT_HISTORY must be the number from the problem `history-changed`, or several with commas",
+    );
+  }
+
   get zone(): string | undefined {
     const zone = this.given("MOSAIK_ZONE")?.text;
     // Kubernetes passes an empty value for a label that the pod lacks.

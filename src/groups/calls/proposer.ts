@@ -465,6 +465,12 @@ export class Proposer {
     }
   }
 
+  /** Fails the calls that have not been sent, but no later ones. */
+  rejectUnsent(error: MosaikError): void {
+    for (const proposed of [...this.#waitingBatches()])
+      if (!proposed.isAbandoned) this.#rejectUnsentCall(proposed, error);
+  }
+
   /**
    * Fails all calls: sent commands have an unknown outcome, and the others were not applied. Also closes the session,
    * so that the outcomes become final soon.

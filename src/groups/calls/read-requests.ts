@@ -127,6 +127,11 @@ export class ReadRequests {
   /** Ends all reads with this error, and later ones too. */
   close(error: MosaikError): void {
     this.#closed ??= error;
+    this.failAll(error);
+  }
+
+  /** Fails the pending reads, but no later ones. */
+  failAll(error: MosaikError): void {
     const all = [
       ...this.#gathering,
       ...[...this.#asked.values()].flat(),

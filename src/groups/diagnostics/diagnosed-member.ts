@@ -49,6 +49,7 @@ export interface DiagnosedNode
     readonly restoreGate: Pick<LeaderDuties["restoreGate"], "votersNeeded">;
   };
   readonly history: {
+    readonly guard?: { readonly reason: string | undefined } | undefined;
     readonly snapshots: { readonly isWanting: boolean; readonly progress: { readonly steps: number } };
   };
   readonly file: DiagnosedFile | undefined;

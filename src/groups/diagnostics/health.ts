@@ -169,7 +169,8 @@ export class Health {
   /** The reason why this member is not online. */
   get offline(): NoLeaderReason {
     const { member } = this.#options;
-    const reason = member.precedence.reason ?? member.unreachableLeader.reason;
+    const reason =
+      member.precedence.reason ?? member.unreachableLeader.reason ?? member.raftNode?.history.guard?.reason;
     if (reason !== undefined) return { state: member.state, reason };
     const { text, isCatchingUp } = this.#diagnosis.reason;
     return { state: member.state, reason: text, ...(isCatchingUp && { isCatchingUp }) };

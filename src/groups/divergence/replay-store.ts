@@ -12,7 +12,15 @@ import { type AppliedBatch, type FailedCommand, machineFailed, Replica } from ".
 import { SnapshotDecoder } from "../replica/snapshot-format.ts";
 import { stateViewOf } from "../replica/state-view.ts";
 import { Pause } from "../replica/time-slicing.ts";
-import { describesState, haltText, isBinding, mustHalt } from "./changed-history.ts";
+import {
+  acceptanceNumber,
+  describesState,
+  differenceText,
+  haltText,
+  isAccepted,
+  isBinding,
+  isCertainChange,
+} from "./changed-history.ts";
 
 /** Maximum attempts to read a store that keeps changing during the read. */
 const LOADS_MAX = 3;
@@ -75,7 +83,7 @@ export async function replayStore(
       index: record.index,
       // `assertNoneLost` has the better error for a command that throws.
       run: async () => {
-        if (unrecorded.length === 0) await haltIfChanged(context, replica, record, pause);
+        if (unrecorded.length === 0) await haltIfChanged(context, storage, replica, record, pause);
       },
     };
     const last = log && (await replay(replica, log, pause, upTo, check));
@@ -93,17 +101,20 @@ export async function replayStore(
 /** Halts a replica that is at the index of a binding record, and does not match it. */
 async function haltIfChanged(
   context: MemberContext,
+  { incarnation }: Storage,
   replica: Replica,
   record: DigestRecord,
   pause: Pause,
 ): Promise<void> {
-  if (!isBinding(record, context) || !describesState(record, replica) || replica.failure !== undefined) return;
+  const number = acceptanceNumber(incarnation, replica.takeoverIndex);
+  if (isAccepted(context, number) || replica.failure !== undefined) return;
+  if (!isBinding(record) || !describesState(record, replica)) return;
   const steps = digestFields(stateViewOf(replica), record);
   let step = steps.next();
   for (; step.done !== true; step = steps.next()) if (pause.isDue) await pause.take();
   const changed = changedFields(record, step.value, replica.plainFields.current);
-  if (changed !== undefined && mustHalt(record, step.value, replica, context))
-    replica.halt(undefined, "?", haltText(record, changed));
+  if (changed !== undefined && isCertainChange(record, step.value, replica))
+    replica.halt(undefined, "?", haltText(differenceText(record, changed), number));
 }
 
 /**
@@ -209,7 +220,7 @@ export async function copyState(
  * @param check - runs after the entry with that index
  * @returns the last position, or undefined if an entry is missing or the state is damaged
  */
-async function replay(
+export async function replay(
   replica: Replica,
   { snapshot, entries }: StoreContent,
   pause: Pause,

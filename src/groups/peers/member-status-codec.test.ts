@@ -31,3 +31,12 @@ it("a status keeps the bytes of 0.9.0, and appends its zone if it has one", () =
   deepEqual(readStatus(new ByteReader(zoned)), { ...status, zone: "eu" });
   throws(() => readStatus(new ByteReader(bytesOf({ ...status, zone: "x".repeat(129) }))), DecodeError);
 });
+
+it("a status keeps the bytes of 0.13.0, and appends its history if it has one", () => {
+  const old = Uint8Array.of(...bytesOf(HELLO.status), 0, 3, 3, 5, 9, 1, 7);
+  const status = readStatus(new ByteReader(old));
+  const history = { stage: "differs", takeoverIndex: 4, keptIndex: 9, isExact: true, accepts: false } as const;
+  const bytes = bytesOf({ ...status, history });
+  deepEqual([status.history, [...bytes]], [undefined, [...old.subarray(0, -2), 17, 7, 2, 1, 4, 9]]);
+  deepEqual(readStatus(new ByteReader(bytes)), { ...status, history });
+});

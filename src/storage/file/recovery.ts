@@ -6,7 +6,7 @@ import { LIMITS } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { SnapshotHead, StoreId } from "../types.ts";
 import { EntryIndex } from "./entry-index.ts";
-import { DAMAGED, isStoredName, segmentName, sequenceOf, snapshotName } from "./file-names.ts";
+import { DAMAGED, isStoredName, SAVED_STATE_ID, segmentName, sequenceOf, snapshotName } from "./file-names.ts";
 import { type FileSystem, readWhole } from "./file-system.ts";
 import {
   CorruptionError,
@@ -82,6 +82,7 @@ export async function recover(files: FileSystem, folder: string, upTo?: LogEnd):
     if (tail === undefined) throw new CorruptionError("the log is missing");
     const own = new Set([
       ...sequences.map(segmentName),
+      snapshotName(SAVED_STATE_ID),
       ...(metadata.snapshot ? [snapshotName(metadata.snapshot.id)] : []),
     ]);
     const strays = names.filter((name) => !own.has(name) && isStoredName(name));

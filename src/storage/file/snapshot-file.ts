@@ -234,6 +234,27 @@ export class SnapshotFile implements SnapshotReader {
     }
   }
 
+  /**
+   * Opens a file that the log does not name, so its own header and size describe it.
+   *
+   * @param file - closed with the reader, or if this fails
+   * @throws CorruptionError, NewerVersion
+   */
+  static async openUnnamed(file: SharedFile): Promise<SnapshotFile> {
+    const head = Buffer.alloc(HEAD_BYTES);
+    let rest: number;
+    try {
+      await file.file.read(head, 0);
+      rest = (await file.file.size()) - HEAD_BYTES - head.readUInt32LE(48);
+    } catch (cause) {
+      await file.close();
+      throw cause;
+    }
+    const bytes = rest - SUM_BYTES * Math.ceil(rest / (SUM_BYTES + head.readUInt32LE(12)));
+    const place = { index: head.readDoubleLE(32), term: head.readDoubleLE(40) };
+    return SnapshotFile.open(file, { id: head.toString("hex", 16, 32), ...place, bytes });
+  }
+
   /** @throws `storage-full` if the disk rejects the read; the error of `onCorruption` */
   async read(from: number, length: number): Promise<Uint8Array> {
     const end = Math.min(this.head.bytes, from + length);

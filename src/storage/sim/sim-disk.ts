@@ -1,11 +1,20 @@
 import { assert, type Env, mosaikError, type SeededRandom } from "../../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../../identity/index.ts";
 import type { Entry, Index } from "../../raft/index.ts";
+import { ChunkedBytes, type HeldSnapshot } from "../chunked-bytes.ts";
 import { InMemoryStorageBase } from "../in-memory-base.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
+import { memorySnapshotReader } from "../memory-snapshot.ts";
 import { StoreState } from "../store-state.ts";
 import type { SimulatedFiles } from "../sync-files.ts";
-import type { SnapshotPlace, SnapshotWriter, StorageFactory, StorageWrite, Successor } from "../types.ts";
+import type {
+  SavedStateStore,
+  SnapshotPlace,
+  SnapshotWriter,
+  StorageFactory,
+  StorageWrite,
+  Successor,
+} from "../types.ts";
 import {
   type CrashEffect,
   type NodeDisk,
@@ -43,6 +52,8 @@ export class SimDisk implements NodeDisk {
   readonly decays = 0;
   /** @internal */
   readonly syncs = new StuckSyncs();
+  /** @internal The saved state of each durable store. A copy of the disk lacks it. */
+  readonly savedStates: WeakMap<StoreState, HeldSnapshot> = new WeakMap();
   readonly #random: SeededRandom;
   readonly #onStep: (step: string) => void;
   /** The durable content of each group's store. */
@@ -252,6 +263,21 @@ function ioError(disk: SimDisk): Error {
 
 /** A store on a `SimDisk`. One sync runs at a time; changes that arrive meanwhile share the next one. */
 class SimStorage extends InMemoryStorageBase {
+  readonly savedState: SavedStateStore = {
+    write: async (place, chunks) => {
+      const data = new ChunkedBytes();
+      for await (const chunk of chunks) {
+        this.#disk.takeRoom(chunk.length);
+        data.push(chunk);
+      }
+      await this.change((state) => void this.#disk.savedStates.set(state, { ...place, data }));
+    },
+    open: async () => {
+      const saved = this.#disk.savedStates.get(this.#durable);
+      return saved && memorySnapshotReader(saved);
+    },
+    remove: () => this.change((state) => void this.#disk.savedStates.delete(state)),
+  };
   readonly #disk: SimDisk;
   readonly #env: Env;
   readonly #group: UniqueId;

@@ -78,10 +78,12 @@ export const hasAlert = (nodes: Nodes): boolean =>
 export async function halted(nodes: Nodes, group: Pick<Bookings, "when">, message = /./): Promise<number> {
   let series = Number.NaN;
   await rejects(group.when.reaches(Number.MAX_SAFE_INTEGER, { timeoutMs: 20_000 }), (error: Error) => {
-    series = Number(/`acceptHistory: (\d+)`/.exec(error.message)?.[1]);
+    series = Number(/MOSAIK_ACCEPT_HISTORY=(\d+)/.exec(error.message)?.[1]);
     return MosaikError.is(error, "machine-failed") && series > 0 && message.test(error.message);
   });
-  const errors = nodes.log.filter(({ level, message }) => level === "error" && message.includes("`acceptHistory: "));
+  const errors = nodes.log.filter(
+    ({ level, message }) => level === "error" && message.includes("MOSAIK_ACCEPT_HISTORY="),
+  );
   expectErrors(nodes, ...errors.map(({ message }) => message));
   return series;
 }

@@ -68,7 +68,11 @@ export function serviceOf(nodes: Nodes, expect: number) {
     await start("bob", machine);
     return deploy("ada", machine);
   };
-  return { start, deploy, startAll };
+  const crash = (name: string): void => {
+    nodes.kill(name);
+    disks.get(name)?.crash();
+  };
+  return { start, deploy, startAll, crash };
 }
 
 /** Joins the queue's group on this node, and collects the jobs that it runs. */

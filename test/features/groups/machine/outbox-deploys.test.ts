@@ -114,9 +114,22 @@ scenario("a forgotten `version` and a removed queue are named, and a rollback un
   );
 });
 
-scenario("a member whose replay has changed a message halts, and delivers nothing", async (nodes) => {
+scenario("a member whose replay has changed a message delivers the old one", async (nodes) => {
   const { start, deploy } = serviceOf(nodes, 1);
   await (await deploy("ada", shop())).execute({ mail: "ada" });
+  const changed = await start("ada", shop({ suffix: "!" }));
+  const { jobs, values } = workOn(nodes, "ada");
+  deliverJobs(changed, jobs, Mails);
+  await changed.execute({ mail: "bob" });
+  await nodes.sleep(5_000);
+  deepEqual([values, loggersOf(nodes, /state in `mosaik:outbox`/)], [["ada", "bob!"], ["ada"]]);
+});
+
+scenario("after a crash, a member whose replay has changed a message halts, and delivers nothing", async (nodes) => {
+  const { start, deploy, crash } = serviceOf(nodes, 1);
+  await (await deploy("ada", shop())).execute({ mail: "ada" });
+  await nodes.sleep(1_000);
+  crash("ada");
   const changed = await start("ada", shop({ suffix: "!" }));
   const early = workOn(nodes, "ada");
   deliverJobs(changed, early.jobs, Mails);
@@ -138,8 +151,12 @@ scenario("a member whose replay has only reordered the keys of a message keeps s
       commands: { mail: (state, _: string, context) => emit(context, Letters, letter) && ++state.count },
       queries: { count: ({ count }) => count },
     });
-  const { deploy } = serviceOf(nodes, 1);
+  const { deploy, crash } = serviceOf(nodes, 1);
   await (await deploy("ada", sending({ to: "bob", id: 7 }))).execute({ mail: "one" });
+  await deploy("ada", sending({ id: 7, to: "bob" }));
+  deepEqual(loggersOf(nodes, /gave a different/), []);
+  // Without the saved state, only a digest is left, which cannot show what differs.
+  crash("ada");
   const group = await deploy("ada", sending({ id: 7, to: "bob" }));
   equal((await group.query("count")).result, 1);
   await expectProblem(nodes, "ada", "history-changed", /state in `mosaik:outbox`/);

@@ -6,7 +6,6 @@ import { expectErrors, type Nodes, scenario } from "../../../support/groups/node
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { deployer } from "../../../support/groups/redeploy.ts";
 import { collect } from "../../sqlite/backup-kit.ts";
-import { halted } from "../bookings-kit.ts";
 import { SECRET, statusOf } from "../cluster-status.ts";
 import { asleep, untilAsleep } from "../hibernation-kit.ts";
 import { loggersOf, NAMES, serviceOf } from "../outbox-kit.ts";
@@ -245,13 +244,12 @@ scenario("`setTimer` warns once until all voters have `onTimer`, and sets nothin
   deepEqual([await rungOn(await deploy("ada")), skipped()], [["new"], ["ada"]]);
 });
 
-scenario("a member whose replay has changed a timer halts, and fires nothing", async (nodes) => {
-  const { start, deploy } = alarmsOf(nodes, 1);
+scenario("a member whose replay has changed a timer keeps the old one", async (nodes) => {
+  const { deploy } = alarmsOf(nodes, 1);
   await (await deploy("ada")).execute({ set: ["tea", 20_000] });
-  await halted(nodes, await start("ada", alarms({ extraMs: -19_000 })), /state in `mosaik:timers` than/);
+  const group = await deploy("ada", { extraMs: -19_000 });
   await nodes.sleep(5_000);
-  const group = await deploy("ada");
-  deepEqual(await rungOn(group), []);
+  deepEqual([await rungOn(group), loggersOf(nodes, /state in `mosaik:timers` than/)], [[], ["ada"]]);
   await nodes.sleep(20_000);
   deepEqual(await rungOn(group), ["tea"]);
 });

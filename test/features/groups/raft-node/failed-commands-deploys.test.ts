@@ -47,6 +47,11 @@ for (const size of [1, 3]) {
         await stop();
 
         const worse = await deploy(nodes, disks, true);
+        if (how === "close") {
+          // The members continue from the state that they saved, so the old commands do not run again.
+          for (const group of worse) deepEqual((await group.query("all")).result, ["a", "b", "c"]);
+          return;
+        }
         const needed = /command `add` at position \d succeeded in an earlier build, but throws in this build/;
         await nodes.within(
           60_000,

@@ -7,7 +7,7 @@ import { type Build, releaseWith } from "../../../compat/builds/builds.ts";
 import { FileDisk } from "../../../sim/disks/file-disk.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem } from "../../../support/groups/problem-kit.ts";
-import { type Booking, type Bookings, book, bookings, CHOIR, halted, NAMES, reportOf } from "../bookings-kit.ts";
+import { type Booking, type Bookings, book, bookings, CHOIR, NAMES, reportOf } from "../bookings-kit.ts";
 import { Mails, shop, workOn } from "../outbox-kit.ts";
 import { alarms } from "../timers-kit.ts";
 
@@ -65,12 +65,14 @@ function allowDifferences(nodes: Nodes): void {
 
 for (const names of [["ada"], NAMES]) {
   scenario(
-    `after an upgrade of ${names.length}, a new rule halts a member, and the previous rule still reads the log`,
+    `after an upgrade of ${names.length}, a new rule keeps the old booking, and so does the previous rule`,
     async (nodes) => {
       const { start, roll } = serviceOf(nodes, names);
       await (await roll("old", limit(100))).execute(CHOIR);
       await roll("new", limit(100));
-      await halted(nodes, await start("ada", "new", limit(4)));
+      const changed = await start("ada", "new", limit(4));
+      if (names.length === 1) equal(await choirOn(changed), 9);
+      else await rejects(choirOn(changed), { code: "machine-failed" });
       equal(await choirOn(await roll("new", limit(100))), 9);
     },
   );
@@ -95,14 +97,13 @@ for (const names of [["ada"], NAMES]) {
         state: () => ({ ids: new Array<number>(10_001).fill(0) }),
         commands: { book: ({ ids }, _: Booking) => void ids.push(count++) },
       });
-    const { roll, groups } = serviceOf(nodes, names);
+    const { roll, restartAll, groups } = serviceOf(nodes, names);
     await book(await roll("old", ids), 2);
     for (let time = 0; time < 2; time++) await book(await roll("new", ids), 2);
     for (const group of groups.values()) await group.compact({ force: true });
-    for (let time = 0; time < 2; time++) {
-      await book(groups.get("ada") as Bookings, 2);
-      await roll("new", ids);
-    }
+    // From now on, the saved states show the difference, which a restart of all members gets past.
+    await book(groups.get("ada") as Bookings, 2);
+    await restartAll("new", ids);
     allowDifferences(nodes);
   });
 }
