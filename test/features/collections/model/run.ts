@@ -119,7 +119,7 @@ class Run {
     await this.group.transaction(() => {
       this.#contents(this.group);
       this.group.collection(noise).get();
-      if (calls.length < 2) calls.push(this.leader.collection(noise).set(calls.length));
+      if (calls.length < 2) calls.push(Promise.resolve(calls.length).then((n) => this.leader.collection(noise).set(n)));
       if (calls.length === 2) started ??= Promise.resolve().then(start);
     });
     await Promise.all(calls);
