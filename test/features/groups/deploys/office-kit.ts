@@ -1,5 +1,5 @@
 // A ticket office whose builds differ in the price, on nodes that keep their disks from one build to the next.
-import { deepEqual } from "node:assert/strict";
+import { deepEqual, ok } from "node:assert/strict";
 import { THIS_CODE } from "../../../../src/groups/index.ts";
 import {
   type AnyMachine,
@@ -127,10 +127,14 @@ export class Service {
 
   async ready(...names: readonly string[]): Promise<void> {
     const isReady = (name: string): boolean => this.#nodes.network(name).status().ready;
-    const waiting = this.#nodes.until(() => names.every(isReady));
-    await this.#nodes.within(40_000, waiting, `the start of ${names}`).catch((cause: unknown) => {
-      throw new Error(names.map((name) => `${name}: ${this.problemOf(name)}`).join("\n"), { cause });
-    });
+    const areReady = await this.#becomes(() => names.every(isReady));
+    ok(areReady, `not all of these are ready:\n${names.map((name) => `${name}: ${this.problemOf(name)}`).join("\n")}`);
+  }
+
+  async #becomes(condition: () => boolean): Promise<boolean> {
+    const endMs = this.#nodes.nowMs() + 40_000;
+    await this.#nodes.until(() => condition() || this.#nodes.nowMs() >= endMs);
+    return condition();
   }
 
   async buy(name: string, count = 1): Promise<void> {
@@ -155,9 +159,8 @@ export class Service {
 
   /** Waits until this member reports `history-changed`. @returns the number that accepts the change */
   async numberOf(name: string): Promise<number> {
-    const reported = this.#nodes.until(() => this.problemOf(name) !== "");
-    await this.#nodes.within(40_000, reported, `the problem of ${name}`);
-    return Number(/(?:MOSAIK_ACCEPT_HISTORY=|acceptHistory: )(\d+)/.exec(this.problemOf(name))?.[1]);
+    ok(await this.#becomes(() => this.problemOf(name) !== ""), `${name} reports no changed history`);
+    return Number(/MOSAIK_ACCEPT_HISTORY=(\d+)/.exec(this.problemOf(name))?.[1]);
   }
 
   /** Checks that these members serve every price that a caller was told. */
