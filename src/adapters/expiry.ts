@@ -1,29 +1,14 @@
-import { type CollectionGroup, internalsOf, type LeaseOptions, type Lifetime } from "../collections/index.ts";
-import { runningEnv } from "../env/index.ts";
+import type { LeaseOptions, Lifetime } from "../collections/index.ts";
 
 export const DATE_MS_MAX = 8.64e15;
 
 /**
- * The options of a write whose entry expires at `endMs`.
+ * The options of a write whose entry expires at `endMs`. They give the time that is left, because the group follows the
+ * leader's clock, whereas libraries read the global `Date`, which may be wrong or fixed by a test.
  *
  * @param endMs - a time on the clock of `Date.now()`
  */
-export function expiringAt(
-  group: CollectionGroup,
-  endMs: number,
-  timeoutMs: number | undefined,
-): Lifetime & LeaseOptions {
-  return { expiresAt: onNodeClock(group, endMs), timeoutMs };
-}
-
-/**
- * Adds the remaining lifetime to the node's clock. Libraries read the global `Date`, which a test may have fixed, but
- * the node does not.
- */
-function onNodeClock(group: CollectionGroup, endMs: number): Date {
-  const { clock } = internalsOf(group)?.access.env ?? runningEnv();
-  const nodeMs = clock.wallMs();
-  const leftMs = endMs - Date.now();
-  // An entry that has already ended must not come back on a member whose clock is behind.
-  return new Date(leftMs <= 0 ? 0 : Math.min(nodeMs + leftMs, DATE_MS_MAX));
+export function expiringAt(endMs: number, timeoutMs: number | undefined): Lifetime & LeaseOptions {
+  const leftMs = Math.min(endMs - Date.now(), DATE_MS_MAX);
+  return leftMs <= 0 ? { expiresAt: new Date(0), timeoutMs } : { ttlMs: Math.ceil(leftMs), timeoutMs };
 }

@@ -8,7 +8,7 @@ import { storedKey } from "./stored-key.ts";
 /** The hits in a key's current window, and the time until that window ends. */
 export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
 
-/** The counters behind the rate limit stores. Windows end by the wall clock, so an outage does not extend them. */
+/** The counters behind the rate limit stores. Windows end by the leader's wall clock, so an outage does not extend them. */
 export class HitCounters {
   readonly name: string;
   readonly #group: CollectionGroup;
@@ -60,7 +60,7 @@ export class HitCounters {
 
   /** Moves the end of the current window. */
   async extend(key: string, leftMs: number): Promise<void> {
-    const options = expiringAt(this.#group, Date.now() + leftMs, this.#options.timeoutMs);
+    const options = expiringAt(Date.now() + leftMs, this.#options.timeoutMs);
     await this.#trackWrite([key], () => this.#counts.touch(storedKey(key), options));
   }
 
@@ -84,7 +84,7 @@ export class HitCounters {
   }
 
   async #addHits(key: string, by: number, endMs: number): Promise<number> {
-    const options = expiringAt(this.#group, endMs, this.#options.timeoutMs);
+    const options = expiringAt(endMs, this.#options.timeoutMs);
     return (await this.#counts.increment(storedKey(key), by, options)).result;
   }
 

@@ -343,7 +343,7 @@ class Sessions {
   }
 
   #expiringAt(endMs: number): Lifetime & LeaseOptions {
-    return expiringAt(this.#group, endMs, this.#options.timeoutMs);
+    return expiringAt(endMs, this.#options.timeoutMs);
   }
 
   #expiryOf({ cookie }: Session): number {

@@ -53,21 +53,17 @@ export type LeaseOptions = Deadline &
  * - The process catches up from a snapshot and cannot tell which of its keys were deleted, so it recreates all of them.
  * - The key has dropped out of the record, and the `delete` arrives just as the process is recreating it.
  *
- * `ttlMs` and `expiresAt` set a deadline on the wall clock:
- * - Once a node's clock reaches the deadline, its reads and writes treat the entry as missing, even without a leader.
- *   The leader removes the entry when its own clock reaches the deadline, and `watch` then reports a `delete`.
- * - Keep your clocks synchronized. A node with a slow clock sees an entry until the leader removes it, and a node with
- *   a fast clock hides it early.
- * - A fast clock on the leader removes entries early for all nodes. So does a fast clock on a node that writes to those
- *   entries or reads them in a transaction. A slow clock on the member that writes a `ttlMs` shortens it too.
+ * `ttlMs` and `expiresAt` set a deadline on the leader's wall clock. No other clock matters.
+ * - Once that clock reaches the deadline, reads and writes treat the entry as missing, even while there is no leader.
+ *   The leader removes the entry, and `watch` then reports a `delete`.
+ * - Keep the voters' clocks synchronized, because a new leader whose clock differs moves all deadlines by that much.
  * - `watch({ initial: true })` skips entries that are past their deadline. If a skipped entry turns out to have been
  *   renewed, the watcher receives it later.
- * - Whether a write treats an entry as expired depends on when the write was sent, not on when it is applied.
  */
 export type Lifetime = {
   /**
-   * The entry's time to live, from the call. It follows the wall clock of the member or gateway, never that of a
-   * client, so neither an outage nor the restore of a backup extends it.
+   * The entry's time to live, from when the group accepts the write. It follows the leader's wall clock, so neither an
+   * outage nor the restore of a backup extends it.
    */
   readonly ttlMs?: number | undefined;
   /**
@@ -76,7 +72,7 @@ export type Lifetime = {
    * is down.
    */
   readonly leaseMs?: number | undefined;
-  /** When the entry expires by the wall clock, as a `Date` or in milliseconds since 1970. */
+  /** When the entry expires by the leader's wall clock, as a `Date` or in milliseconds since 1970. */
   readonly expiresAt?: number | Date | undefined;
 };
 /** Options for the keys of a collection. */
@@ -121,14 +117,8 @@ export function lifetimeOf({ ttlMs, leaseMs, expiresAt }: Lifetime): LifetimeCha
   }
   if (ttlMs !== undefined && leaseMs !== undefined)
     throw badOption("ttlMs", "cannot be combined with `leaseMs`: pass only one of them");
-  if (ttlMs !== undefined) return { ttlMs: wholeMs("ttlMs", ttlMs, 1) };
+  if (ttlMs !== undefined) return { ttlMs: wholeMs("ttlMs", ttlMs, 1), onWallClock: true };
   return leaseMs === undefined ? undefined : { leaseMs: leaseMsOf(leaseMs) };
-}
-
-/** Turns a time to live into a deadline, because the group's own clock stops while the group is down. */
-export function onWallClock(lifetime: LifetimeChange, clock: { readWallMs(): number }): LifetimeChange {
-  if (typeof lifetime !== "object" || !("ttlMs" in lifetime)) return lifetime;
-  return { expiresAt: Math.min(Math.ceil(clock.readWallMs() + lifetime.ttlMs), LIFETIME_MS_MAX) };
 }
 
 /** @throws `bad-option` */

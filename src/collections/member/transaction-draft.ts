@@ -2,7 +2,9 @@ import type { Key } from "../keys.ts";
 import {
   assertKind,
   type CollectionsState,
+  deadlineOf,
   expiresAtOf,
+  isWallTtl,
   KeyedCollection,
   LayeredStore,
   type Operation,
@@ -159,6 +161,7 @@ export class TransactionDraft extends LayeredStore {
    * commits.
    */
   override lifetimeOf(...[change, former]: Parameters<Store["lifetimeOf"]>): ReturnType<Store["lifetimeOf"]> {
+    if (isWallTtl(change)) return deadlineOf(change, this.#wallMs);
     const isLease = typeof change === "object" && "leaseMs" in change;
     return super.lifetimeOf(isLease ? { ttlMs: change.leaseMs } : change, former);
   }

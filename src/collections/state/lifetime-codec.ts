@@ -8,6 +8,15 @@ export interface WallDeadline {
   readonly expiresAt: number;
 }
 
+/** From this version on, lifetimes follow the leader's wall clock instead of the sender's. */
+export const LEADER_CLOCK_VERSION = 7;
+
+/** Becomes a `WallDeadline` when its command is applied. Since version 7. */
+export interface WallTtl {
+  readonly ttlMs: number;
+  readonly onWallClock: true;
+}
+
 /** How long an entry lives: until `dueMs` by the group's time, until a deadline, or as long as its client renews it. */
 export type Lifetime = { readonly dueMs: number } | WallDeadline | ClientLease;
 
@@ -40,18 +49,21 @@ export interface ExpiredLease extends LeasedKey {
 export type LifetimeChange =
   | undefined
   | "kept"
+  // By the group's time.
   | { readonly ttlMs: number }
+  | WallTtl
   | WallDeadline
   | { readonly leaseMs: number };
 
 /** Longer lifetimes are effectively permanent. */
 export const LIFETIME_MS_MAX = 2 ** 43;
-const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4, fencedLease: 5 } as const;
+const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4, fencedLease: 5, wallTtl: 6 } as const;
 
 export function writeLifetimeChange(writer: ByteWriter, change: LifetimeChange): void {
   if (change === undefined) writer.u8(TAG.ever);
   else if (change === "kept") writer.u8(TAG.kept);
-  else if ("ttlMs" in change) writer.u8(TAG.ttl).varint(Math.min(change.ttlMs, LIFETIME_MS_MAX));
+  else if ("ttlMs" in change)
+    writer.u8("onWallClock" in change ? TAG.wallTtl : TAG.ttl).varint(Math.min(change.ttlMs, LIFETIME_MS_MAX));
   else if ("expiresAt" in change) writer.u8(TAG.deadline).varint(change.expiresAt);
   else writer.u8(TAG.lease).varint(Math.min(change.leaseMs, LIFETIME_MS_MAX));
 }
@@ -62,6 +74,7 @@ export function readLifetimeChange(reader: ByteReader): LifetimeChange {
   if (tag === TAG.ever) return undefined;
   if (tag === TAG.kept) return "kept";
   if (tag === TAG.ttl) return { ttlMs: reader.varint(LIFETIME_MS_MAX) };
+  if (tag === TAG.wallTtl) return { ttlMs: reader.varint(LIFETIME_MS_MAX), onWallClock: true };
   if (tag === TAG.lease) return { leaseMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
   throw new DecodeError("unknown lifetime type");
@@ -85,6 +98,14 @@ export function readLifetime(reader: ByteReader): Lifetime | undefined {
   if (tag === TAG.lease) return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
   throw new DecodeError("unknown lifetime type");
+}
+
+export function isWallTtl(change: unknown): change is WallTtl {
+  return typeof change === "object" && change !== null && "onWallClock" in change;
+}
+
+export function deadlineOf({ ttlMs }: WallTtl, startMs: number): WallDeadline {
+  return { expiresAt: Math.min(Math.ceil(Math.max(0, startMs) + ttlMs), LIFETIME_MS_MAX) };
 }
 
 /** The wall-clock time at which the lifetime ends. Infinity unless it is a deadline. */

@@ -5,6 +5,7 @@ import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";
 import type { Kind } from "./kind-codes.ts";
 import {
+  deadlineOf,
   dueMsOf,
   type ExpiredLease,
   expiresAtOf,
@@ -105,6 +106,8 @@ export abstract class Store {
   timeMs = 0;
   /** The wall clock of the process that sent the command being applied. -1 if the command does not carry it. */
   wallMs = -1;
+  /** The time by which deadlines start and end in that command: the leader's wall clock, or `wallMs` before version 7. */
+  expiryMs = -1;
   /** Who sent the command that is being applied. */
   client: Client = NO_CLIENTS;
   /** The lock that the command being applied requires. See `ClientLease.claim`. */
@@ -166,13 +169,14 @@ export abstract class Store {
 
   isDue(lifetime: Lifetime | undefined): boolean {
     if (lifetime === undefined) return false;
-    return dueMsOf(lifetime, this.clients) <= this.timeMs || expiresAtOf(lifetime) <= this.wallMs;
+    return dueMsOf(lifetime, this.clients) <= this.timeMs || expiresAtOf(lifetime) <= this.expiryMs;
   }
 
   /** @param former - the lifetime of the entry that is replaced */
   lifetimeOf(change: LifetimeChange, former: Lifetime | undefined): Lifetime | undefined {
     if (change === undefined) return undefined;
     if (change === "kept") return former;
+    if ("onWallClock" in change) return deadlineOf(change, this.expiryMs);
     if ("ttlMs" in change) return { dueMs: this.timeMs + change.ttlMs };
     if ("expiresAt" in change) return { expiresAt: change.expiresAt };
     const { client, claim } = this;

@@ -26,6 +26,7 @@ import {
 import { encodeTermBase } from "../log/failure-records.ts";
 import type { SessionIndex } from "../log/session-table.ts";
 import type { Support } from "../log/version-agreement.ts";
+import { encodeWallOffset } from "../log/wall-offset-record.ts";
 import type { Replica } from "../replica/replica.ts";
 import { AppendedSessions } from "./appended-sessions.ts";
 import type { GroupClock } from "./group-clock.ts";
@@ -34,6 +35,9 @@ import { RequestQueue } from "./request-queue.ts";
 
 /** Finds the session to evict for a new one. Sessions that are already ending do not count. */
 export type OldestSession = (isEnding: (session: SessionIndex) => boolean) => SessionIndex | undefined;
+
+/** Passed if the log must show this clock for each command. See `MachineRuntime.wallOffsetSince`. */
+type WallClock = { stamp(): number };
 
 /**
  * Turns requests into log entries during one term of leadership.
@@ -66,6 +70,8 @@ export class LeaderAppender {
   #wantsOpen = false;
   #wantsEstablished = false;
   #wantsTime = false;
+  /** The last one that this leader has appended. */
+  #wallOffsetMs: number | undefined;
   #change: readonly MemberId[] | undefined;
   /** The last agreement on commands in the log, applied or not. */
   #agreed: Support | undefined;
@@ -268,7 +274,7 @@ export class LeaderAppender {
   }
 
   /** The entries of the next step. The first one gets `firstIndex`. */
-  takeDrafts(firstIndex: Index): readonly Draft[] {
+  takeDrafts(firstIndex: Index, wallClock?: WallClock): readonly Draft[] {
     const drafts: Draft[] = [];
     if (this.#wantsOpen && this.#openAt === undefined) {
       this.#openAt = firstIndex;
@@ -297,7 +303,7 @@ export class LeaderAppender {
     this.#wantsTime = false;
     if (this.#nextJoinOrder !== undefined) drafts.push({ kind: ENTRY_NOOP, data: this.#nextJoinOrder });
     this.#nextJoinOrder = undefined;
-    if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts);
+    if (this.#queue.count > 0) this.#draftCommandEntries(firstIndex, drafts, wallClock);
     // Session ends come after those sessions' last commands, and before new sessions take their slots.
     this.#draftSessionEnds(drafts);
     this.#draftSessionOpenings(firstIndex, drafts);
@@ -332,9 +338,17 @@ export class LeaderAppender {
     this.#sessionsToOpen.clear();
   }
 
+  /** Both clocks are rounded, so their difference flickers between two values. The log keeps the higher one. */
+  #draftWallOffset(offsetMs: number, drafts: Draft[]): void {
+    if (offsetMs === this.#wallOffsetMs || offsetMs + 1 === this.#wallOffsetMs) return;
+    this.#wallOffsetMs = offsetMs;
+    drafts.push({ kind: ENTRY_NOOP, data: encodeWallOffset(offsetMs) });
+  }
+
   /** Creates an entry for each run of batches, up to the limit on uncommitted bytes. */
-  #draftCommandEntries(firstIndex: Index, drafts: Draft[]): void {
+  #draftCommandEntries(firstIndex: Index, drafts: Draft[], wallClock: WallClock | undefined): void {
     const { timeMs } = this;
+    if (wallClock !== undefined) this.#draftWallOffset(wallClock.stamp() - timeMs, drafts);
     for (const { session, batches } of this.#queue.take(this.#appendableBytes)) {
       const number = (this.#sessions.lastOf(session) ?? Number.NaN) + 1;
       if (batches[0]?.number !== number) continue;

@@ -4,9 +4,9 @@ import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberConnections } from "../peers/member-connections.ts";
 
 /** A voter repeats its report this often, because the monotonic clocks of two hosts drift apart. */
-const REPORT_EVERY_MS = 10_000;
+export const REPORT_EVERY_MS = 10_000;
 /** It reports earlier if its wall clock has stepped by more than this. */
-const STEP_MS = 100;
+export const STEP_MS = 100;
 
 /**
  * Tracks the members' wall clocks for a state machine that follows them. A report advances on the local monotonic

@@ -5,13 +5,16 @@ import { join } from "node:path";
 import { test } from "node:test";
 import {
   type CollectionsState,
+  captureState,
   collectionsMachine,
   KIND,
   OPERATION_TYPES,
+  StateBuilder,
   type Write,
 } from "../../../src/collections/state/index.ts";
 import { writeCodec } from "../../../src/collections/state/write-codec.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
+import { encodeWallOffset, wallOffsetIn } from "../../../src/groups/log/wall-offset-record.ts";
 import { UniqueId } from "../../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
 
@@ -134,6 +137,29 @@ test("the operations of version 4 keep their bytes", () => {
     const writer = new ByteWriter();
     codec.write(writer, write);
     deepEqual(Buffer.from(writer.finish()), bytes);
+  }
+});
+
+test("version 7 keeps the bytes of a time to live, and of the leader's clock in the log and in a snapshot", () => {
+  const codec = writeCodec(OPERATION_TYPES);
+  const bytes = Buffer.from("4d010100000000010101036d617000016106e80704a3746561", "hex");
+  const write = codec.read(new ByteReader(bytes), bytes.length);
+  deepEqual(write.operations, [
+    { ...map, code: 1, key: "a", value: VALUE, lifetime: { ttlMs: 1_000, onWallClock: true } },
+  ]);
+  const writer = new ByteWriter();
+  codec.write(writer, write);
+  deepEqual(Buffer.from(writer.finish()), bytes);
+  for (const [hex, offsetMs] of Object.entries({ "00e807": 1_000, "01e807": -1_000 })) {
+    const [data, part] = [Buffer.from(`0b${hex}`, "hex"), Buffer.from(`07${hex}`, "hex")];
+    deepEqual(Buffer.from(encodeWallOffset(offsetMs)), data);
+    equal(wallOffsetIn({ index: 1, term: 1, kind: 0, data }), offsetMs);
+    const builder = new StateBuilder(OPERATION_TYPES);
+    builder.add(part);
+    const state = builder.take();
+    deepEqual(Buffer.from([...captureState(state)][1] ?? []), part);
+    state.apply(write, { position: 1, timeMs: 5_000, version: 7 });
+    deepEqual(Object([...(state.find("map")?.items() ?? [])][0]).lifetime, { expiresAt: 6_000 + offsetMs });
   }
 });
 
