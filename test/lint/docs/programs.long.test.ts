@@ -72,6 +72,31 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     ]);
   });
 
+  it("the guide's state machines page their orders, and copy them into SQLite", async () => {
+    const page = "docs/guides/state.md";
+    const paging = `import { localMachine } from ${JSON.stringify(join(ROOT, "src/testing/index.ts"))};
+      const orders = localMachine(Orders);
+      for (const item of "abcde") orders.execute({ place: item });
+      for (let after = 0; after !== undefined; ) {
+        const { page, next } = orders.query({ page: { after, limit: 2 } });
+        console.log(page.map(({ item }) => item).join(""));
+        after = next;
+      }`;
+    const copying = `for (const status of ["paid", "delivered"]) await orders.execute({ move: { id: "tea", status } });
+      const statusOf = async () => (await db.query("SELECT status FROM orders")).rows[0]?.status;
+      while ((await statusOf()) !== "delivered") await network.clock.sleep(20);
+      await jobs.collection(Changes).run({ id: "tea", status: "paid", position: 1 });
+      console.log(await statusOf());
+      await network.close();`;
+    await using reader = await Reader.open();
+    await reader.follow([
+      { file: "paging.mjs", program: firstExampleOf(page, "Listing and paging") + paging },
+      { command: "node paging.mjs", printed: ["ab", "cd", "e"] },
+      { file: "copying.mjs", program: firstExampleOf(page, "Copying the state into SQLite") + copying },
+      { command: "node copying.mjs", printed: ["delivered"] },
+    ]);
+  });
+
   it("the class without a pause passes `checkMachine`", async () => {
     const testing = JSON.stringify(join(ROOT, "src/testing/index.ts"));
     const commands = "(random) => ({ id: String(Math.floor(random() * 300)), cents: 5 })";

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { defineStream, Network } from "../../../src/index.ts";
 import { endOf, freePort, linesOf, spawnProgram } from "../../support/children.ts";
 import { stopUnderLoad } from "../../support/keep-alive.ts";
 import { listOrders, logIn, placeOrder, send } from "./stock-client.ts";
@@ -30,48 +29,43 @@ describe("the examples run as they are", () => {
     equal(stdout, "one command: 16\na batch: 17, 19, 22\nrejected: over-limit\nthe observer reads 22\n");
   });
 
-  it("order-book.ts streams each fill once, also after a restart and with a second member", async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), "mosaik-order-book-"));
-    t.after(() => rmSync(folder, { recursive: true, force: true }));
-    const trade = async (name: string, env: NodeJS.ProcessEnv): Promise<void> => {
-      const { exitCode, stdout, stderr } = await endOf(spawnProgram("examples/order-book.ts", [name], env));
-      equal(exitCode, 0, stderr);
-      // Only the leader reports the duplicate.
-      const lines = stdout.replace(`order ${name}-2 rejected: duplicate-order\n`, "").trim().split("\n");
-      deepEqual(lines, [
-        `order ${name}-3 bought 5 at 100 from order ${name}-2`,
-        `order ${name}-3 bought 3 at 101 from order ${name}-1`,
-        "cancelled: true; fills: 0; top: { bid: 99, ask: undefined }",
-      ]);
+  it("order-book/main.ts answers as its README says, and ends its event streams on a signal", async (t) => {
+    const child = spawnProgram("examples/order-book/main.ts", [], { PORT: "0" });
+    t.after(() => child.kill("SIGKILL"));
+    const closed = once(child, "close");
+    const [url] = await once(linesOf(child), "line");
+    const call = async (path: string, init?: RequestInit): Promise<[number, unknown]> => {
+      const response = await fetch(url + path, init);
+      return [response.status, await response.json().catch(() => undefined)];
     };
-    await trade("ada", { MOSAIK_DATA_DIR: folder });
-    await trade("bob", { MOSAIK_DATA_DIR: folder });
-
-    const address = `127.0.0.1:${await freePort()}`;
-    const member = spawnProgram("examples/order-book.ts", ["--serve"], { MOSAIK_EXPECT: "2", MOSAIK_LISTEN: address });
-    t.after(() => member.kill("SIGKILL"));
-    const ended = endOf(member);
-    await trade("cyd", { MOSAIK_EXPECT: "2", MOSAIK_BOOTSTRAP: address });
-    member.kill("SIGTERM");
-    equal((await ended).exitCode, 0);
-  });
-
-  it("order-book.ts stops consuming orders when it stops leading", async (t) => {
-    await using trader = await Network.create("exchange", { logger: false });
-    const env = { MOSAIK_EXPECT: "2", MOSAIK_BOOTSTRAP: trader.status().addresses[0] };
-    const members = ["a", "b"].map((tag) => {
-      const child = spawnProgram("examples/order-book.ts", ["--serve"], { ...env, MOSAIK_TAGS: tag });
-      t.after(() => child.kill("SIGKILL"));
-      return { tag, child };
-    });
-    const signal = AbortSignal.timeout(60_000);
-    const orders = trader.streams.produce(defineStream("orders"));
-    const leader = await Promise.any(
-      members.map((one) => orders.when.subscribed({ tags: one.tag, signal }).then(() => one)),
+    const place = (key: string | undefined, order: object) => {
+      const headers = { "content-type": "application/json", ...(key && { "idempotency-key": key }) };
+      return call("/orders", { method: "POST", headers, body: JSON.stringify(order) });
+    };
+    const ask = { side: "ask", price: 100, quantity: 5, trader: "ada" };
+    const bid = { side: "bid", price: 101, quantity: 3, trader: "bob" };
+    const first = { id: 1, ...ask, fills: [] };
+    const second = { id: 2, ...bid, fills: [{ bid: "2", ask: "1", price: 100, quantity: 3 }] };
+    for (let attempt = 0; attempt < 2; attempt++) deepEqual(await place("k1", ask), [201, first]);
+    deepEqual(await place("k1", bid), [201, second], "each trader has separate keys");
+    const refused = [place("k1", { ...ask, quantity: 9 }), place(undefined, ask), place("k2", { ...ask, price: 0 })];
+    refused.push(call("/orders?limit=101"), call("/orders/3"), call("/orders/2", { method: "DELETE" }));
+    deepEqual(
+      (await Promise.all(refused)).map(([status]) => status),
+      [422, 400, 400, 400, 404, 404],
     );
-    members.find((one) => one !== leader)?.child.kill("SIGKILL");
-    await orders.when.unsubscribed({ signal });
-    equal(leader.child.exitCode, null);
+    deepEqual(await call("/orders?limit=1"), [200, { orders: [second], next: 2 }]);
+    deepEqual(await call("/orders?limit=1&before=2"), [200, { orders: [first] }]);
+    deepEqual(await call("/orders/1", { method: "DELETE" }), [204, undefined]);
+
+    let events = "";
+    // The loop throws if the connection is destroyed instead of ended.
+    for await (const chunk of (await fetch(`${url}/market`)).body ?? []) {
+      events += Buffer.from(chunk);
+      if (events.includes("data: ") && !child.killed) child.kill("SIGTERM");
+    }
+    equal(events, `:\n\ndata: ${JSON.stringify({ count: 2, latest: [second, first] })}\n\n`);
+    deepEqual(await closed, [0, null]);
   });
 
   it("cron-leader.ts runs its job while it leads, and exits on a signal", async () => {

@@ -25,9 +25,7 @@ const WORKLOADS: Record<string, { command(n: number): unknown; query?: string; r
   // Some orders are sent again after the backup.
   "exchange/matcher.ts": { command: (n) => ({ place: orderOf(n % 30) }) },
   "http-service.ts": { command: () => "add" },
-  "order-book.ts": {
-    command: (n) => (n % 7 === 0 ? { cancel: `${n - 3}` } : { place: orderOf(n) }),
-  },
+  "order-book/machine.ts": { command: (n) => ({ place: { ...orderOf(n), trader: "ada" } }) },
   "own-store/counter.ts": { command: (n) => ({ add: n }) },
   // Each run compares 8,192 chunks.
   "state-sync/catalog.ts": {

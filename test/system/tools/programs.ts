@@ -77,6 +77,7 @@ export const TOOLS: readonly Tool[] = [
   { name: "nft", tests: "test/system/namespaces/relay.tools.ts", find: findNamespaces },
   { name: "tmux", tests: "test/system/namespaces/chat.tools.ts", find: findTmux },
   { name: "nginx", tests: "test/system/tools/nginx-kills.tools.ts", find: findNginxAndClients },
+  { name: "nginx", tests: "test/system/namespaces/order-book.tools.ts", find: findNginxAndBrowser },
   { name: "haproxy", tests: "test/system/tools/frozen-server.tools.ts", find: findBothProxies },
   { name: "haproxy", tests: "test/system/tools/rolling-restarts.tools.ts", find: findHaproxy },
 ];
@@ -99,6 +100,12 @@ function findPromtool(): Program {
 function findNginxAndClients(): Program {
   findDeno();
   tool("python");
+  return findNginx();
+}
+
+function findNginxAndBrowser(): Program {
+  findNamespaces();
+  findBrowser();
   return findNginx();
 }
 
