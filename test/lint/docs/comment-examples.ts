@@ -13,10 +13,10 @@ import type * as mosaik from "mosaik";
 import {
   type ClassMachine, command, defineCache, defineCell, defineClassMachine, defineList, defineLocks, defineMachine, defineMap, defineOnce,
   definePriorityQueue, defineQueue, defineService, defineSet, defineStream, defineTopic, deliverJobs, emit, MosaikError, Network,
-  setTimer,
+  DELETE, setTimer,
 } from "mosaik";
 import { connect } from "mosaik/client";
-import { closeServer, handler } from "mosaik/http";
+import { closeServer, eventStream, handler } from "mosaik/http";
 import { type Sim, type SimNode, simulate } from "mosaik/sim";
 import { type Database, type DatabaseDefinition, defineDatabase, openDatabase } from "mosaik/sqlite";
 import { InMemoryLogStore, logStorage } from "mosaik/stores";
