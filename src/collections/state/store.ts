@@ -41,7 +41,10 @@ export interface EndedAttempt {
   readonly result: "done" | "failed" | "rejected" | "lost";
   readonly isLast: boolean;
   /** The reason of its failure. */
-  readonly reason?: string;
+  readonly reason?: string | undefined;
+  /** The positions of the commands that started and ended it. */
+  readonly startedAt: number;
+  readonly endedAt: number;
 }
 
 /** Why the group rejected a command. A rejected command has no effect. */

@@ -27,7 +27,7 @@ for (const ending of ["a success", "a pause", "deleting its jobs"] as const) {
       await nodes.sleep(1_000);
       const backoffMs = ending === "deleting its jobs" ? 3_600_000 : RETRIES.backoffMs;
       for (let count = 0; count < 5; count++) await queue.add("v", { ...RETRIES, backoffMs });
-      await nodes.sleep(290_000);
+      await nodes.sleep(55_000);
       deepEqual(warningsAbout(nodes, "queue-failing"), []);
       await expectProblem(
         nodes,
@@ -37,7 +37,7 @@ for (const ending of ["a success", "a pause", "deleting its jobs"] as const) {
       );
       if (ending === "a success") isDown = false;
       else await (ending === "a pause" ? queue.pause() : queue.clear());
-      await expectResolved(nodes, "ada", "queue-failing", 35_000);
+      await expectResolved(nodes, "ada", "queue-failing", ending === "deleting its jobs" ? 245_000 : 35_000);
     },
     SEEDS,
   );
@@ -95,9 +95,10 @@ scenario(
       shop.collection(defineQueue<string>(name)),
     );
     rejecting?.work(() => Promise.reject(new Rejection("declined")));
-    burst?.work(fail, { attempts: 1 });
+    burst?.work(({ value }) => void (value === "v" && fail()), { attempts: 1 });
     mixed?.work(({ value }) => void (value === "bad" && fail()));
     await burst?.addMany(times(10, () => ({ value: "v" })));
+    await burst?.add("good", { delayMs: 45_000 });
     await mixed?.add("bad", RETRIES);
     for (let minute = 0; minute < 8; minute++) {
       await Promise.all([rejecting?.add("v"), mixed?.add("good")]);
@@ -107,6 +108,60 @@ scenario(
   },
   SEEDS,
 );
+
+for (const [what, count, options] of [
+  ["200 jobs that have used up their default attempts", 200, {}],
+  ["20 jobs with many attempts left", 20, { attempts: 15 }],
+] as const) {
+  scenario(
+    `a batch of ${what} is reported within two minutes`,
+    async (nodes) => {
+      const queue = (await voter(nodes, "ada")).collection(Charges);
+      queue.work(fail, options);
+      await nodes.sleep(1_000);
+      await queue.addMany(times(count, () => ({ value: "v" })));
+      await expectProblem(nodes, "ada", "queue-failing", /queue `charges`/);
+      deepEqual(queue.counts.failed, count === 200 ? count : 0);
+    },
+    SEEDS,
+  );
+}
+
+scenario(
+  "a failed batch stays reported until its jobs are deleted",
+  async (nodes) => {
+    const queue = (await voter(nodes, "ada")).collection(Charges);
+    queue.work(fail);
+    await nodes.sleep(1_000);
+    await queue.addMany(times(3, () => ({ value: "v" })));
+    await nodes.sleep(500_000);
+    await expectProblem(nodes, "ada", "queue-failing", /queue `charges`/);
+    await queue.clear({ state: "failed" });
+    await expectResolved(nodes, "ada", "queue-failing", 2_000);
+  },
+  SEEDS,
+);
+
+for (const [what, goodMs, badMs, concurrency] of [
+  ["their retries outlast the good ones", 0, 0, 1],
+  ["the good ones take minutes", 180_000, 0, 2],
+  ["they first fail after the last good one", 1_000, 5_000, 6],
+] as const) {
+  scenario(
+    `several bad jobs in a batch are not reported if ${what}`,
+    async (nodes) => {
+      const queue = (await voter(nodes, "ada")).collection(Charges);
+      queue.work(({ value }) => (value === "bad" ? nodes.sleep(badMs).then(fail) : nodes.sleep(goodMs)), {
+        concurrency,
+      });
+      await nodes.sleep(1_000);
+      await queue.addMany(["bad", "bad", "bad", "bad", "bad", "good"].map((value) => ({ value })));
+      await nodes.sleep(400_000);
+      deepEqual([queue.counts.failed, queue.counts.done, warningsAbout(nodes, "queue-failing")], [5, 1, []]);
+    },
+    SEEDS,
+  );
+}
 
 scenario(
   "a job that `finish` ends counts as a success",

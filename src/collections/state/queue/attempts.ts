@@ -1,4 +1,5 @@
 import { backoffMs, LIMITS } from "../../../env/index.ts";
+import type { EndedAttempt } from "../store.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
 import { deleteJob, endJob, replaceJob, requeue } from "./job-lifecycle.ts";
@@ -129,6 +130,25 @@ export function attemptsMax({ extras }: JobRecord, worker: Pick<Registration, "a
   return extras?.attempts || worker.attempts;
 }
 
+/** Passes the end of a running job's attempt to the store's `attemptObserver`. */
+export function reportAttempt(
+  { store, queue }: QueueEdit,
+  job: JobRecord,
+  { result, isLast, reason }: Pick<EndedAttempt, "result" | "isLast" | "reason">,
+): void {
+  const [startedAt, endedAt] = [job.attempt?.token ?? 0, store.position];
+  store.attemptObserver?.({
+    queue: queue.name,
+    id: job.id,
+    attempt: job.attempts,
+    result,
+    isLast,
+    reason,
+    startedAt,
+    endedAt,
+  });
+}
+
 /** Records the outcome of a running job. It needs no room: what does not fit is left out. */
 export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, registration: Registration): void {
   const { store, queue } = edit;
@@ -141,7 +161,7 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
     if (isAwaited && !(fits && mayKeepResult(edit, job, result, registration)))
       return endAttempt(edit, job, lossOf(job, NO_ROOM), registration);
-    store.attemptObserver?.({ queue: queue.name, id: job.id, attempt: job.attempts, result: "done", isLast: true });
+    reportAttempt(edit, job, { result: "done", isLast: true });
     const ended = endJob(edit, job, { state: "done", result }, registration);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
@@ -149,14 +169,7 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
   const failure = withDetailIfRoom(edit, job, outcome.failure, registration.bytesMax);
   const isLast = outcome.isFinal || job.attempts >= attemptsMax(job, registration);
   const result = outcome.isFinal ? "rejected" : failure.reason === WORKER_LOST.reason ? "lost" : "failed";
-  store.attemptObserver?.({
-    queue: queue.name,
-    id: job.id,
-    attempt: job.attempts,
-    result,
-    isLast,
-    reason: failure.reason,
-  });
+  reportAttempt(edit, job, { result, isLast, reason: failure.reason });
   if (isLast) endJob(edit, job, { state: "failed", failure }, registration);
   else putBack(edit, job, outcome.delayMs, failure, registration);
 }
