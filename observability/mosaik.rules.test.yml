@@ -829,6 +829,23 @@ tests:
               summary: "The leader's work of orders keeps failing on 2 of its nodes"
               description: "A callback of `whileLeader` throws. `mosaik status` names the nodes, and its `onError` gets the errors."
 
+  - name: a leader without the work that a follower waits for, unlike during a deploy that adds it
+    interval: 1m
+    input_series:
+      - series: 'mosaik_problems{network="shop",group="orders",instance="a",code="leader-work-waiting",level="advisory"}'
+        values: "1x12"
+      - series: 'mosaik_problems{network="shop",group="deployed",instance="a",code="leader-work-waiting",level="advisory"}'
+        values: "1x5 stale"
+    alert_rule_test:
+      - { eval_time: 5m, alertname: MosaikLeaderWorkWaiting, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: MosaikLeaderWorkWaiting
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "No node runs the leader's work of orders"
+              description: "Its leader has not called `whileLeader`. Call it on every member that may lead, or give the work a dedicated group."
+
   - name: groups on disk that a node has not joined
     interval: 1m
     input_series:

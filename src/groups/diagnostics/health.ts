@@ -27,6 +27,7 @@ import { RoleProblems } from "./role-problems.ts";
 import { SplitBrain } from "./split-brain.ts";
 import { TwoVoterWarning } from "./two-voter-warning.ts";
 import { RESTART_QUIET_MS, VoterHealth } from "./voter-health.ts";
+import { WaitingLeaderWork } from "./waiting-leader-work.ts";
 import { ZoneMajority } from "./zone-majority.ts";
 
 /** Starts and restarts take less than this. A longer wait is logged. */
@@ -42,6 +43,8 @@ export interface HealthOptions
   readonly lost: Pick<LostMembers, "has" | "isVolatile">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomStoreCalls, "unanswered"> | undefined;
+  /** Makes the member send its status soon, if that has changed. */
+  readonly onStatusChange: () => void;
 }
 
 /**
@@ -57,6 +60,7 @@ export class Health {
   readonly leaderChanges: LeaderChanges;
   readonly droppingLinks: DroppingLinks;
   readonly failingCalls: FailingCalls;
+  readonly leaderWork: WaitingLeaderWork;
   readonly #options: HealthOptions;
   readonly #voters: VoterHealth;
   readonly #diagnosis: OfflineDiagnosis;
@@ -81,6 +85,7 @@ export class Health {
     this.leaderChanges = new LeaderChanges(options, eventLoop);
     this.droppingLinks = new DroppingLinks(options, describe);
     this.failingCalls = new FailingCalls(options, () => this.isCatchingUp);
+    this.leaderWork = new WaitingLeaderWork(options);
     this.#pair = new TwoVoterWarning(options);
     this.#loneExpect = new LoneExpectWarning(options);
     this.#delayedVersion = new DelayedVersion(options, describe);
@@ -274,6 +279,7 @@ export class Health {
     this.failingCalls.check();
     this.leaderChanges.check();
     this.droppingLinks.check();
+    this.leaderWork.check();
     if (this.#options.member.raftNode !== undefined) this.#loneExpect.check();
   }
 

@@ -40,3 +40,11 @@ it("a status keeps the bytes of 0.13.0, and appends its history if it has one", 
   deepEqual([status.history, [...bytes]], [undefined, [...old.subarray(0, -2), 17, 7, 2, 1, 4, 9]]);
   deepEqual(readStatus(new ByteReader(bytes)), { ...status, history });
 });
+
+it("`leaderLacksWork` takes only a bit that 0.13.0 leaves at zero and ignores", () => {
+  const old = Uint8Array.of(...bytesOf(HELLO.status), 0, 3, 3, 5, 9, 1, 7);
+  const status = readStatus(new ByteReader(old));
+  const lacking = bytesOf({ ...status, leaderLacksWork: true });
+  deepEqual([...lacking], [...old.subarray(0, -2), 33, 7]);
+  deepEqual([status.leaderLacksWork, readStatus(new ByteReader(lacking)).leaderLacksWork], [undefined, true]);
+});

@@ -35,6 +35,8 @@ function isExcused(code: ProblemCode, { faults, nodes }: Simulation): boolean {
   if (code === "link-dropping") return countOf(LINK_FAULTS) > 0;
   const isUnstable = countOf(STALLS) > 0 || countOf(DEATHS) > 1;
   if (code === "schedule-stopped") return nodes.some(({ machine }) => machine.wallJumps > 0);
+  // An observer may keep the last status of a leader that it can no longer hear.
+  if (code === "leader-work-waiting") return isUnstable;
   if (code === "leader-changing" || code === "leader-work-failing" || code === "consumer-stalled") return isUnstable;
   return code === "calls-failing" && (isUnstable || countOf(["throw", "saturation"]) > 0);
 }

@@ -8,6 +8,7 @@ export const SYMPTOMS: readonly ProblemCode[] = [
   "queue-stalled",
   "queue-failing",
   "leader-work-failing",
+  "leader-work-waiting",
   "consumer-stalled",
   "schedule-stopped",
 ];
