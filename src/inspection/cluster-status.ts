@@ -516,15 +516,17 @@ function eventsOf(
   const latest = new Map<string, { readonly type: string; readonly atMs: number }>();
   const events: EventSummary[] = [];
   for (const event of all.sort((a, b) => a.atMs - b.atMs)) {
-    const { atMs, type, code, key, term } = event;
+    const { atMs, type, code, key, term, leader } = event;
     const group =
       groups.find(({ id }) => id === event.group)?.name ?? remembered?.groups.get(event.group ?? "") ?? null;
     const isOwn = code !== undefined && problemKind(code).shared !== "always";
-    const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by : ""]);
+    const fact = JSON.stringify([code, key, event.group, term, leader, isOwn ? event.by : ""]);
     const last = latest.get(fact);
     // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its
     // state.
     const isNew = last?.type !== type || atMs - last.atMs > SAME_EVENT_MS;
+    // A follower may learn of an election long after it. Only the leader knows if a group that formed again reuses a term.
+    if (type === "leader" && last !== undefined && event.by !== leader) continue;
     latest.set(fact, { type, atMs });
     if (!isNew) continue;
     const text = isRemoval(event) ? `${names.of(key ?? "")} was replaced or removed` : eventText(event, names);

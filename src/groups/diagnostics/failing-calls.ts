@@ -91,6 +91,8 @@ export class FailingCalls {
   readonly #unexplained = new Streak();
   readonly #ofGroup = new Streak();
   #isReported = false;
+  /** The last failure that `calls-failing` left out. */
+  #leftOutMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: Options, isCatchingUp: () => boolean) {
     this.#options = options;
@@ -106,14 +108,23 @@ export class FailingCalls {
   check(): void {
     const { env, stats, problems } = this.#options;
     const nowMs = env.clock.monotonicMs();
-    const codes = this.#takeNewCodes().filter((code) => !this.#isPartOfDeploy(code, nowMs));
+    const all = this.#takeNewCodes();
+    const codes = all.filter((code) => !this.#isPartOfDeploy(code, nowMs));
     const [unexplained, ofGroup] = [codes.filter((code) => !this.#isExplained(code)), codes.filter(isGroupFault)];
+    if (unexplained.length < all.length) this.#leftOutMs = nowMs;
     this.#unexplained.update(unexplained, nowMs);
     this.#ofGroup.update(ofGroup, nowMs);
     const code = this.#unexplained.codeIn(stats.outcomes);
     if (code !== undefined) problems.begin("calls-failing", "", this.#messageFor(code));
-    else if (this.#isReported) problems.end("calls-failing", "");
+    else if (this.#isReported) this.#stopReporting(nowMs);
     this.#isReported = code !== undefined;
+  }
+
+  /** The calls have not recovered if a different problem has only taken over. */
+  #stopReporting(nowMs: number): void {
+    const { problems } = this.#options;
+    if (nowMs - this.#leftOutMs < QUIET_MS || this.#isAnyOpen(OUTAGES)) problems.withdraw("calls-failing", "");
+    else problems.end("calls-failing", "");
   }
 
   #takeNewCodes(): readonly FailureCode[] {

@@ -348,10 +348,12 @@ export class Health {
     if (!isClosed) this.lastVoters.onLeader(raftNode);
     if (!isClosed) this.#fileProblems.reportDamage();
     if (isClosed || leader === undefined || leader === this.#leader) return;
+    const isFirst = this.#leader === undefined;
     this.#leader = leader;
     this.#voters.recordConnected();
     const { logger, group, selfId, events } = this.#options;
-    events?.add({ type: "leader", group, leader, term });
+    // The first leader that a follower finds may have led for months. If it is new, it records that itself.
+    if (!isFirst || leader === selfId) events?.add({ type: "leader", group, leader, term });
     const who = leader === selfId ? "this node" : this.#peerDisplayName(leader);
     logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
   }

@@ -71,7 +71,11 @@ export class LeaderChanges implements MemberPart {
     if (this.#failoversMs.length === 0) return;
     const { problems, name } = this.#context;
     this.#failoversMs = this.#failoversMs.filter((atMs) => this.#isRecent(atMs));
-    if (this.#failoversMs.length < LIMITS.instabilityCount) return problems.end("leader-changing", "");
+    if (this.#failoversMs.length < LIMITS.instabilityCount) {
+      // A group without a quorum has no failovers either, but no stable leader.
+      const isDown = problems.all.some(({ code }) => code === "no-quorum" || code === "no-candidate");
+      return isDown ? problems.withdraw("leader-changing", "") : problems.end("leader-changing", "");
+    }
     if (problems.all.some(({ code }) => CAUSES.includes(code)) || problems.hasNodeProblem("duplicate-identity")) return;
     // Voters may have seen different numbers, and the status merges only equal messages.
     const often = `at least ${LIMITS.instabilityCount} failovers in ${LIMITS.instabilityMs / 60_000} minutes`;

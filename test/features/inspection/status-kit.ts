@@ -58,8 +58,8 @@ export function statusCommand(nodes: Nodes, code: CommandCode = inspection, addr
     graceMs: 1_500,
     timeoutMs: 5_000,
   });
-  return async (groupSecret?: string) => {
-    const survey = await surveyor.poll({ groupSecrets: secretsOf(groupSecret) });
+  return async (groupSecret?: string, { hasEvents = false } = {}) => {
+    const survey = await surveyor.poll({ groupSecrets: secretsOf(groupSecret), hasEvents });
     const json = code.clusterStatusOf(survey);
     return { survey, json, text: statusText("test", json, survey.atMs) };
   };
