@@ -1,6 +1,9 @@
 # promtool test rules observability/mosaik.rules.test.yml
 #
 # `stale` ends a series, as a failed scrape does. Without it the last value would count for five more minutes.
+#
+# Every alert fires in a test with `interval: 1m`, which is Prometheus's default. The rules are evaluated between those scrapes too, because a
+# real target is scraped at any offset from the evaluation.
 rule_files: [mosaik.rules.yml]
 evaluation_interval: 15s
 tests:
@@ -122,7 +125,7 @@ tests:
       - series: 'mosaik_group_voters_storing{network="shop",group="spare",instance="a"}'
         values: "2x40"
     alert_rule_test:
-      - { eval_time: 2m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
+      - { eval_time: 1m45s, alertname: MosaikGroupCannotStore, exp_alerts: [] }
       - eval_time: 3m
         alertname: MosaikGroupCannotStore
         exp_alerts:
@@ -137,6 +140,42 @@ tests:
       - { eval_time: 5m, alertname: MosaikCallsFailing, exp_alerts: [] }
       - { eval_time: 8m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
       - { eval_time: 8m, alertname: MosaikCallsFailing, exp_alerts: [] }
+
+  - name: with one scrape a minute, full disks page while the leadership moves, and so does a lost quorum, unlike a rolling restart
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_group_voters{network="shop",group="full",instance="a"}', values: "3x12" }
+      # No scrape finds a leader in the seventh minute.
+      - { series: 'mosaik_group_voters_storing{network="shop",group="full",instance="a"}', values: "3 3 1x4 stale" }
+      - { series: 'mosaik_group_voters_storing{network="shop",group="full",instance="b"}', values: "_x8 1 1 3x2" }
+      - { series: 'mosaik_group_online{network="shop",group="down",instance="a"}', values: "1 1 0x7 1x2" }
+      - { series: 'mosaik_group_voters{network="shop",group="deployed",instance="b"}', values: "3x12" }
+      - { series: 'mosaik_group_voters_storing{network="shop",group="deployed",instance="a"}', values: "3 2 stale" }
+      - { series: 'mosaik_group_voters_storing{network="shop",group="deployed",instance="b"}', values: "_x3 2 3x8" }
+      - { series: 'mosaik_group_online{network="shop",group="deployed",instance="a"}', values: "1 1 stale 0 1x8" }
+      - { series: 'mosaik_group_online{network="shop",group="deployed",instance="b"}', values: "1 stale 1x10" }
+    promql_expr_test:
+      - expr: 'count(count_over_time(ALERTS{group="deployed"}[1h]))'
+        eval_time: 12m
+        exp_samples: []
+    alert_rule_test:
+      - eval_time: 3m45s
+        alertname: MosaikGroupCannotStore
+        exp_alerts:
+          - &full
+            exp_labels: { network: shop, group: full, severity: critical }
+            exp_annotations:
+              summary: "full is not accepting writes, because too few of its voters can store them"
+              description: "Their disks are full or stuck, and `mosaik status` names them. Enlarge the volumes, or remove other files from them. Never delete a group's files."
+      - { eval_time: 7m45s, alertname: MosaikGroupCannotStore, exp_alerts: [*full] }
+      - { eval_time: 10m, alertname: MosaikGroupCannotStore, exp_alerts: [] }
+      - eval_time: 2m45s
+        alertname: MosaikGroupStopped
+        exp_alerts:
+          - exp_labels: { network: shop, group: down, severity: critical }
+            exp_annotations:
+              summary: "down is not accepting commands"
+              description: "No member of down in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. If the group is in memory, keep its surviving members running, because they hold the only copies."
 
   - name: a node that is cut off from a group that the others reach
     interval: 1m
@@ -1090,27 +1129,27 @@ tests:
       - { eval_time: 6m, alertname: MosaikTicketValidationFailing, exp_alerts: [] }
 
   - name: a backup counts for 26 hours, whichever member served it, and even after a restart
-    interval: 5m
+    interval: 1m
     input_series:
       # a serves a backup after one hour and restarts. b serves one after three hours and is removed.
       - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="stock",instance="a"}'
-        values: "0x11 3600x5 0x350"
+        values: "0x59 3600x29 0x1754"
       - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="stock",instance="b"}'
-        values: "0x35 10800x5 stale"
+        values: "0x179 10800x29 stale"
       - series: 'mosaik_group_online{network="shop",group="stock",instance="a"}'
-        values: "1x370"
+        values: "1x1854"
       # This group gets its first backup after 29 hours.
       - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="orders",instance="a"}'
-        values: "0x347 104400x22"
+        values: "0x1739 104400x114"
       - series: 'mosaik_group_online{network="shop",group="orders",instance="a"}'
-        values: "1x370"
+        values: "1x1854"
       # These never raise it: a group in memory, and one that no longer exists.
       - series: 'mosaik_group_online{network="shop",group="cache",instance="a"}'
-        values: "1x370"
+        values: "1x1854"
       - series: 'mosaik_group_backup_timestamp_seconds{network="shop",group="retired",instance="a"}'
-        values: "0x20 stale"
+        values: "0x104 stale"
       - series: 'mosaik_group_online{network="shop",group="retired",instance="a"}'
-        values: "1x20 stale"
+        values: "1x104 stale"
     alert_rule_test:
       - { eval_time: 25h, alertname: MosaikBackupOld, exp_alerts: [] }
       - eval_time: 28h

@@ -92,6 +92,18 @@ describe("alerts and dashboard", () => {
       ok(alertsOf(code).some(isCritical), `${code} has no critical alert`);
   });
 
+  it("are each tested with one scrape a minute, and have no range of less than two scrapes", () => {
+    const tests = read("observability/mosaik.rules.test.yml").split("\n  - name: ");
+    const text = tests.filter((test) => test.includes("\n    interval: 1m\n")).join();
+    const fired = [...text.matchAll(/alertname: (\w+)\n +exp_alerts:\n/g)].map(([, name]) => name);
+    const alerts = [...read(RULES).matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name);
+    deepEqual(
+      alerts.filter((name) => !fired.includes(name)),
+      [],
+    );
+    deepEqual(read(RULES).match(/\[(\d+s|1m)\]/g), null);
+  });
+
   it("let only a critical alert that is firing suppress another", () => {
     const rules = read(RULES).split("- alert: ").slice(1);
     const exceptions = rules

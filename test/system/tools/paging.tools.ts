@@ -10,7 +10,9 @@ import { type Nodes, scenario } from "../../support/groups/nodes.ts";
 import { ROOT } from "../../support/root.ts";
 import { tool } from "./programs.ts";
 
-const SCRAPE = { everyMs: 15_000, count: 15 } as const;
+const SCRAPE = { everyMs: 15_000, count: 17 } as const;
+/** Prometheus's default, as a multiple of `SCRAPE.everyMs`. */
+const SCRAPES_PER_MINUTE = 4;
 
 interface Incident {
   readonly cause: (nodes: Nodes, shop: Shop) => unknown;
@@ -89,7 +91,9 @@ for (const [what, { cause, call, isDown = false, pages }] of Object.entries(INCI
       }
       const { verdict } = (await statusCommand(nodes)()).json;
       for (const name of NAMES) shop.diskOf(name).unstick();
-      deepEqual(criticalAlertsAfter(scrapes), pages);
+      deepEqual(criticalAlertsAfter(scrapes, SCRAPE.everyMs), pages);
+      const rare = scrapes.filter((_, at) => at % SCRAPES_PER_MINUTE === 0);
+      deepEqual(criticalAlertsAfter(rare, 60_000), pages, "with one scrape a minute");
       equal(verdict === "down", isDown);
     },
     [1],
@@ -109,7 +113,8 @@ function scrape(nodes: Nodes): Map<string, string> {
   return new Map(samples);
 }
 
-function criticalAlertsAfter(scrapes: readonly Map<string, string>[]): readonly string[] {
+/** Evaluates the rules between rare scrapes too, because a target can be scraped at any offset. */
+function criticalAlertsAfter(scrapes: readonly Map<string, string>[], everyMs: number): readonly string[] {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-paging-"));
   try {
     const series = [...new Set(scrapes.flatMap((one) => [...one.keys()]))].map((name) => ({
@@ -118,13 +123,13 @@ function criticalAlertsAfter(scrapes: readonly Map<string, string>[]): readonly 
     }));
     // This expects no alert, so that promtool prints those that have fired.
     const expr = 'count by (alertname) (count_over_time(ALERTS{alertstate="firing", severity="critical"}[1h]))';
-    const check = { expr, eval_time: `${(scrapes.length - 1) * SCRAPE.everyMs}ms`, exp_samples: [] };
-    const interval = `${SCRAPE.everyMs}ms`;
+    const check = { expr, eval_time: `${(scrapes.length - 1) * everyMs}ms`, exp_samples: [] };
+    const interval = `${everyMs}ms`;
     const tests = [{ interval, input_series: series, promql_expr_test: [check] }];
     const rules = [join(ROOT, "observability/mosaik.rules.yml")];
     writeFileSync(
       join(folder, "test.yml"),
-      JSON.stringify({ rule_files: rules, evaluation_interval: interval, tests }),
+      JSON.stringify({ rule_files: rules, evaluation_interval: `${SCRAPE.everyMs}ms`, tests }),
     );
     const run = spawnSync(tool("promtool").path, ["test", "rules", join(folder, "test.yml")], { encoding: "utf8" });
     const output = `${run.stdout}${run.stderr}`;
