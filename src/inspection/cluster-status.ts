@@ -74,6 +74,8 @@ export interface ProblemSummary {
   readonly sinceMs: number;
   /** Names of the groups concerned. */
   readonly groups: readonly string[];
+  /** Only for `queue-failing`, unless its group is hidden: the queue's name. */
+  readonly queue?: string;
 }
 
 export interface GroupSummary extends Pick<GroupReport, "id" | "voters" | "votersConnected">, VersionSummary {
@@ -456,7 +458,8 @@ function sortOut(
       const sinceMs = Math.min(...reported.map((one) => one.sinceMs));
       const groupNames = concerned.map(({ name }) => name);
       const level = first.isAdvisory ? "advisory" : isDown ? "down" : "degraded";
-      problems.push({ code: first.code, level, message, sinceMs, groups: groupNames });
+      const queue = first.code === "queue-failing" && first.key !== "" ? { queue: first.key } : {};
+      problems.push({ code: first.code, level, message, sinceMs, groups: groupNames, ...queue });
     }
   }
   const rank = ({ level }: ProblemSummary): number => LEVELS_WORST_FIRST.indexOf(level);

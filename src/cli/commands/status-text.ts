@@ -137,7 +137,7 @@ function groupRow(group: GroupSummary): readonly string[] {
 }
 
 export function votersText({ isLost, voters, votersConnected, missing }: GroupSummary): string {
-  if (isLost && voters === 0) return "all unreachable";
+  if (voters === 0) return isLost ? "all unreachable" : "none yet";
   return `${votersConnected} of ${voters}${missing.length === 0 ? "" : `, missing ${missing.join(", ")}`}`;
 }
 
@@ -148,6 +148,11 @@ function versionText({ version, pendingVersion }: GroupSummary): string {
   if (waitsFor.length === 0) return `${version} (${next} is pending)`;
   const more = waitsFor.length > AWAITED_MAX ? " and others" : "";
   return `${version} (${next} waits for ${waitsFor.slice(0, AWAITED_MAX).join(", ")}${more})`;
+}
+
+/** The names of the groups that any of these problems concerns. */
+export function groupsWithProblems(problems: ClusterStatus["problems"]): ReadonlySet<string> {
+  return new Set(problems.flatMap(({ groups }) => groups));
 }
 
 export function databasesOf(groups: readonly GroupSummary[]): (DatabaseSummary & { readonly name: string })[] {
@@ -406,5 +411,6 @@ export function lengthOf(ms: number): string {
 
 export function sizeOf(bytes: number | null): string {
   if (bytes === null) return "";
+  if (bytes < 2 ** 20) return `${Math.ceil(bytes / 2 ** 10)} KiB`;
   return bytes < 2 ** 30 ? `${Math.ceil(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }

@@ -11,11 +11,17 @@ const LINES_MAX = 5;
 
 type Row = readonly string[];
 
-/** One row for each group with calls. Those with the most failures come first, and then the slowest. */
-export function callRowsOf(groups: readonly GroupSummary[]): readonly Row[] {
+export type GroupCalls = CallsSummary & { readonly name: string };
+
+function worstFirst(a: GroupCalls, b: GroupCalls): number {
+  return b.failed - a.failed || (b.slowest?.ms ?? 0) - (a.slowest?.ms ?? 0);
+}
+
+/** One row for each group with calls. */
+export function callRowsOf(groups: readonly GroupSummary[], order = worstFirst): readonly Row[] {
   const rows = groups
     .flatMap(({ name, calls }) => (calls === undefined ? [] : [{ name, ...calls }]))
-    .sort((a, b) => b.failed - a.failed || (b.slowest?.ms ?? 0) - (a.slowest?.ms ?? 0))
+    .sort(order)
     .map(({ name, count, slowest, failed, failures }) => [
       name,
       `${count}`,

@@ -28,6 +28,13 @@ function historyOf(...nodes: readonly (readonly Point[])[]): PageHistory | undef
 }
 
 describe("the history on the page", () => {
+  it("keeps a group with a problem, although twelve others wrote more", () => {
+    const groups = Array.from({ length: 13 }, (_, at) => ({ id: `${at}`, name: `group-${at}` }));
+    const history = pageHistoryOf(groups, (id) => [points([[Number(id) + 1]])], NOW_MS, new Set(["group-0"]));
+    const names = history?.groups.map(({ name }) => name) ?? [];
+    deepEqual([names.includes("group-0"), names.includes("group-1"), history?.leftOut], [true, false, 1]);
+  });
+
   it("has the writes of the member that is furthest, and the delay of all calls", () => {
     const leader = points([[50, 10, 20], [100], [0]]);
     // The follower missed commands, and catches up at the end.

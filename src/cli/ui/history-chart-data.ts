@@ -27,11 +27,16 @@ const STEPS = 180;
 const GAP_MS = 3 * STEP_MS;
 const GROUPS_MAX = 12;
 
-/** The history of the groups that wrote most. Undefined if none did. Pure. */
+/**
+ * The history of the groups that wrote most. Undefined if none did. Pure.
+ *
+ * @param troubled - the names of the groups that are preferred even if they wrote less
+ */
 export function pageHistoryOf(
   groups: readonly Pick<GroupSummary, "id" | "name">[],
   pointsOf: (group: string) => readonly (readonly Point[])[],
   nowMs: number,
+  troubled: ReadonlySet<string> = new Set(),
 ): PageHistory | undefined {
   const endMs = Math.floor(nowMs / STEP_MS) * STEP_MS;
   const edges = Array.from({ length: STEPS + 1 }, (_, at) => endMs - (STEPS - at) * STEP_MS);
@@ -40,7 +45,7 @@ export function pageHistoryOf(
   const busy = all.map((group) => ({ group, size: sum(group) })).filter(({ size }) => size > 0);
   if (busy.length === 0) return undefined;
   const shown = busy
-    .sort((a, b) => b.size - a.size)
+    .sort((a, b) => Number(troubled.has(b.group.name)) - Number(troubled.has(a.group.name)) || b.size - a.size)
     .slice(0, GROUPS_MAX)
     .map(({ group }) => group);
   const isKnown = (at: number): boolean => shown.some(({ writes }) => writes[at] !== null);

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { clusterStatusOf, SurveyMemory, type SurveyRoundOptions } from "../../inspection/index.ts";
 import { ELECTION, withAdvice } from "../commands/status.ts";
+import { groupsWithProblems } from "../commands/status-text.ts";
 import type { CommandSurvey } from "../inspect-network.ts";
 import type { DashboardData } from "./dashboard-data.ts";
 import { HistoryCache } from "./history-cache.ts";
@@ -52,7 +53,8 @@ export class NetworkPoller {
         if (survey.reports.length > 0) this.#historyDueMs = performance.now() + HISTORY_EVERY_MS;
         points.add(survey.reports, survey.atMs);
         const groups = [...survey.remembered.groups].map(([id, name]) => ({ id, name }));
-        this.#history = pageHistoryOf(groups, (group) => points.of(group), survey.atMs);
+        const troubled = groupsWithProblems(clusterStatus.problems);
+        this.#history = pageHistoryOf(groups, (group) => points.of(group), survey.atMs, troubled);
       }
       if (tries >= ELECTION.polls || !clusterStatus.groups.some((group) => group.isElecting)) {
         const commands = commandPartsOf(this.#target, survey, clusterStatus);

@@ -68,6 +68,7 @@ scenario(
       json.problems[0]?.message ?? "",
       /`error` or `timeout`, in queue `charges` .* run on `ada` at \S+ `bob` at .*`mosaik jobs list shop\/charges`/,
     );
+    deepEqual(json.problems[0]?.queue, "charges");
     doesNotMatch(JSON.stringify(json), /4242/);
     isDown = false;
     await first?.add("v");

@@ -1,5 +1,5 @@
 // The page of `mosaik ui` in a browser, on a group of real processes that loses one after the other.
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -100,7 +100,7 @@ describe("the page of a group that is well", () => {
       .filter({ hasText: /counts.*stock.*2$/ })
       .waitFor();
     await rowsIn("collections")
-      .filter({ hasText: /stock.*1 MiB of.*levels map 50.*counts locks 1/ })
+      .filter({ hasText: /stock.*\d KiB of.*levels map 50.*counts locks 1/ })
       .waitFor();
     const stock = page.locator("figure", { hasText: "stock" });
     match((await stock.textContent()) ?? "", /Writes\/slatest \d+, highest \d+.*Mean latencylatest .* ms?, highest/);
@@ -284,10 +284,106 @@ it("shows each symptom, a database's writer lock and its free space", async () =
       /^group-1ada lost the leadership 2 times, .* blocked for up to 2\.6 s$/,
     );
     equal(await firstRowOf("locks"), "databasewriter lockgroup-1ada12 s99");
-    equal(await firstRowOf("databases"), "group-11 MiB0 MiB on cyd–");
+    equal(await firstRowOf("databases"), "group-11 MiB0 KiB on cyd–");
     await examine(seen.page, "blocked", LOOKS.slice(0, 2));
     deepEqual(seen.complaints, []);
   });
+});
+
+function failingQueueStatus(): DashboardData {
+  const status = largeClusterStatus(12, 1);
+  const groups = status.groups.map(
+    (group, at): GroupSummary => ({
+      ...group,
+      calls: { count: 9, failed: at === 7 ? 1 : 0, failures: [], slowest: { ms: at, node: "ada" } },
+      ...(at === 2 && { database: { bytes: 24 * 1_024, copies: [] } }),
+      ...(at === 3 && { takesWrites: false, leader: null, voters: 0, votersConnected: 0 }),
+    }),
+  );
+  const problem = {
+    code: "queue-failing",
+    level: "advisory",
+    message: "all attempts fail",
+    sinceMs: status.atMs,
+  } as const;
+  const event = {
+    atMs: status.atMs,
+    type: "leader",
+    code: null,
+    message: "checkout-api-7d9f8b6c5d-x2k9p became leader",
+  };
+  return {
+    ...{
+      ...status,
+      groups,
+      nodes: status.nodes.slice(0, 1),
+      streams: [],
+      services: [],
+      networkOptions: " --network shop",
+    },
+    problems: [{ ...problem, groups: ["group-9"], queue: "Ada's mails" }],
+    events: [{ ...event, group: "checkout-reservations" }],
+  };
+}
+
+describe("the page of twelve groups, one of which has a failing queue", () => {
+  const data = failingQueueStatus();
+  const within = (shown: Page, section: string, selector: string): Locator =>
+    shown.locator(`section[aria-labelledby=${section}] ${selector}`);
+  const check = (what: string, look: (shown: Page) => Promise<void>, shownData = data) =>
+    it(what, () =>
+      showing(shownData, async (seen) => {
+        await seen.page.locator(".seen").waitFor();
+        await look(seen.page);
+      }),
+    );
+
+  check("suggests the command that lists the queue's jobs", async (shown) => {
+    deepEqual(await within(shown, "problems", ".command code").allTextContents(), [
+      "mosaik jobs list 'group-9/Ada'\\''s mails' --network shop",
+    ]);
+  });
+
+  check("marks that group, and lists it before the healthy ones", async (shown) => {
+    const row = within(shown, "groups", "tbody th").nth(1);
+    deepEqual([await row.textContent(), await row.locator(".sign.degraded").count()], [" group-9 has a problem", 1]);
+  });
+
+  check("shows its chart first", async (shown) => {
+    deepEqual(await shown.locator("figcaption").allTextContents(), ["group-9", "group-0", "group-1"]);
+  });
+
+  check("sorts the calls by name, after those with failures", async (shown) => {
+    deepEqual((await within(shown, "calls", "tbody th").allTextContents()).slice(0, 3), [
+      "group-7",
+      "group-0",
+      "group-1",
+    ]);
+  });
+
+  check("shows a small database in KiB", async (shown) => {
+    equal(await within(shown, "databases", "[data-label=Size]").textContent(), "24 KiB");
+  });
+
+  check("counts no voters for a group that has not formed", async (shown) => {
+    equal(await within(shown, "groups", "[data-label=Voters]").first().textContent(), " none yet");
+  });
+
+  check("keeps an event's group on one line on a phone", async (shown) => {
+    await shown.setViewportSize({ width: 390, height: 900 });
+    const box = await within(shown, "events", "td:last-child").boundingBox();
+    ok(box !== null && box.width > 200 && box.height < 30, JSON.stringify(box));
+    await examine(shown, "failing-queue", LOOKS.slice(0, 2));
+  });
+
+  check(
+    "shows an outage once no node answers",
+    async (shown) => {
+      equal(await shown.locator(".verdict.down .sign.down").count(), 1);
+      await examine(shown, "no-answer", LOOKS.slice(0, 2));
+    },
+    { ...data, verdict: "unknown", summary: "no node could be queried", groups: [], problems: [], nodes: [] },
+  );
 });
 
 it("keeps numbers whole and text apart, with the names of Kubernetes pods", async () => {

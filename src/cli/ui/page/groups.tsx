@@ -1,14 +1,16 @@
 import type { GroupSummary } from "../../../inspection/index.ts";
-import { votersText } from "../../commands/status-text.ts";
+import { groupsWithProblems, votersText } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { byName, Count, Section, Sign, useFirst } from "./parts.tsx";
+import { byName, Count, type Level, Section, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 /** Above this number, dots are harder to read than digits. */
 const DOTS_MAX = 9;
 
-export function Groups({ groups }: DashboardData) {
-  const urgencyOf = ({ takesWrites, missing }: GroupSummary) => (takesWrites ? (missing.length > 0 ? 1 : 2) : 0);
+export function Groups({ groups, problems }: DashboardData) {
+  const troubled = groupsWithProblems(problems);
+  const urgencyOf = ({ name, takesWrites, missing }: GroupSummary) =>
+    takesWrites ? (missing.length > 0 || troubled.has(name) ? 1 : 2) : 0;
   const [shown, more] = useFirst(
     [...groups].sort((a, b) => urgencyOf(a) - urgencyOf(b) || byName(a, b)),
     SHOWN,
@@ -32,7 +34,7 @@ export function Groups({ groups }: DashboardData) {
         </thead>
         <tbody>
           {shown.map((group) => (
-            <GroupRow key={group.id} {...group} />
+            <GroupRow key={group.id} group={group} hasProblem={troubled.has(group.name)} />
           ))}
         </tbody>
       </table>
@@ -41,13 +43,15 @@ export function Groups({ groups }: DashboardData) {
   );
 }
 
-function GroupRow(group: GroupSummary) {
+function stateOf({ takesWrites, voters, votersConnected }: GroupSummary, hasProblem: boolean): [Level, string] {
+  if (!takesWrites) return ["down", "cannot accept writes"];
+  if (votersConnected < voters) return ["degraded", "is missing voters"];
+  return hasProblem ? ["degraded", "has a problem"] : ["well", "is healthy"];
+}
+
+function GroupRow({ group, hasProblem }: { readonly group: GroupSummary; readonly hasProblem: boolean }) {
   const { name, takesWrites, cannotStore, leader, voters, votersConnected, lag, perSecond } = group;
-  const [level, state] = !takesWrites
-    ? (["down", "cannot accept writes"] as const)
-    : votersConnected < voters
-      ? (["degraded", "is missing voters"] as const)
-      : (["well", "is healthy"] as const);
+  const [level, state] = stateOf(group, hasProblem);
   return (
     <tr>
       <th scope="row">

@@ -1,6 +1,6 @@
 import { useContext } from "preact/hooks";
 import type { EventSummary } from "../../../inspection/index.ts";
-import { lengthOf } from "../../commands/status-text.ts";
+import { groupsWithProblems, lengthOf } from "../../commands/status-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
 import type { PageGroupHistory } from "../history-chart-data.ts";
 import { countOf, Section, StaleSince, useFirst } from "./parts.tsx";
@@ -9,9 +9,13 @@ import { delayOf, extremesOf, minutesOf, PLOT, pathsOf, twoDigitsOf } from "./pl
 const SHOWN = 3;
 
 /** Plots each group's recent write rate and latency. All plotted data is also available as text. */
-export function History({ history, groups, events, atMs }: DashboardData) {
+export function History({ history, groups, problems, events, atMs }: DashboardData) {
   const isStale = useContext(StaleSince) !== undefined;
-  const [shown, more] = useFirst(history?.groups ?? [], SHOWN);
+  const troubled = groupsWithProblems(problems);
+  const sorted = (history?.groups ?? []).toSorted(
+    (a, b) => Number(troubled.has(b.name)) - Number(troubled.has(a.name)),
+  );
+  const [shown, more] = useFirst(sorted, SHOWN);
   if (history === undefined) return null;
   const { fromMs, stepMs, leftOut } = history;
   const ofGroup = (name: string) =>

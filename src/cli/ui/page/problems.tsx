@@ -59,14 +59,16 @@ function Commands({ problem, groups, networkOptions, diskMembers = [] }: Command
     .filter(({ id, name }) => problem.groups.includes(name) && name !== id.slice(0, SHORT_ID_LENGTH))
     .flatMap(({ id, name }) => {
       const word = shellWord(name);
-      return word === undefined ? [] : [{ word, member: diskMembers.find(({ group }) => group === id) }];
+      const queue = problem.queue === undefined ? undefined : shellWord(`${name}/${problem.queue}`);
+      const command = queue === undefined ? `status ${word}` : `jobs list ${queue}`;
+      return word === undefined ? [] : [{ word, command, member: diskMembers.find(({ group }) => group === id) }];
     })
     .slice(0, COMMANDS_MAX);
   const isLost = problem.code === "no-quorum" && problem.level === "down" && named.length > 0;
   return (
     <>
-      {named.map(({ word }) => (
-        <Command key={word} text={`mosaik status ${word}${networkOptions}`} />
+      {named.map(({ word, command }) => (
+        <Command key={word} text={`mosaik ${command}${networkOptions}`} />
       ))}
       {isLost && <p>If the missing nodes will never return, see what a recovery would lose:</p>}
       {isLost && named.map((one) => <Recovery key={one.word} {...one} networkOptions={networkOptions} />)}

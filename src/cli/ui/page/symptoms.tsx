@@ -1,6 +1,6 @@
-import { callRowsOf, instabilityRowsOf } from "../../commands/symptom-text.ts";
+import { callRowsOf, type GroupCalls, instabilityRowsOf } from "../../commands/symptom-text.ts";
 import type { DashboardData } from "../dashboard-data.ts";
-import { Section } from "./parts.tsx";
+import { byName, Section } from "./parts.tsx";
 
 const COUNTS = ["Calls", "Failed"];
 
@@ -12,7 +12,7 @@ export function Symptoms({ groups }: DashboardData) {
         id="calls"
         title="Calls in the last minute"
         columns={["Calls", "Slowest", "Failed", "Errors"]}
-        rows={callRowsOf(groups)}
+        rows={callRowsOf(groups, failingFirst)}
       />
       <TextTable
         id="instability"
@@ -22,6 +22,10 @@ export function Symptoms({ groups }: DashboardData) {
       />
     </>
   );
+}
+
+function failingFirst(a: GroupCalls, b: GroupCalls): number {
+  return Math.sign(b.failed) - Math.sign(a.failed) || byName(a, b);
 }
 
 interface TextTableProps {

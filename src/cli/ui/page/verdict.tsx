@@ -23,8 +23,9 @@ export function Verdict({ clusterStatus, problem }: PageState) {
   );
 }
 
-/** The headline is green only if there is no problem at all. */
+/** The headline is green only if there is no problem at all. If no node answers, all of them may be dead. */
 function levelOf({ verdict, problems }: DashboardData): Level {
+  if (verdict === "unknown") return "down";
   return verdict === "well" && problems.length > 0 ? "degraded" : verdict;
 }
 
