@@ -101,8 +101,8 @@ export type JobOptions = {
    * it was done, this job fails without running, with the reason `dependency-failed`. Unless they are deleted or their
    * ids reused, they are kept until this one has ended, so its handler can `get` their results. If it fails, they stay
    * for its retry, within a sixteenth of `maxBytes`. A job that does not exist when this one is added counts as done,
-   * but the order within a transaction does not matter. The result of an `add` in another group is rejected. Cannot be
-   * combined with `replace`.
+   * but the order within a transaction or an array for `addMany` does not matter. The result of an `add` in another
+   * group is rejected. Cannot be combined with `replace`.
    */
   readonly after?: readonly JobName[] | undefined;
   /** The job runs even if a job in its `after` did not succeed. Its worker can also ask for that. */
@@ -346,7 +346,8 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
   add(value: In, options?: Deadline & JobOptions): Written<JobName & { readonly isNew: boolean }>;
   /**
    * Adds jobs in order and in batches, so the source may be endless. It is not atomic, and waits while there is no
-   * room. The result is the number of new jobs.
+   * room. The result is the number of new jobs. In an array, a job moves behind those that its `after` names, and an
+   * error counts the applied jobs in that order.
    */
   addMany(
     jobs: Iterable<{ readonly value: In } & JobOptions> | AsyncIterable<{ readonly value: In } & JobOptions>,
@@ -421,7 +422,7 @@ export interface Queue<Value, Result = void, Progress = unknown, In = Value> {
    * mails.schedule("hourly-report", 3_600_000, { to: "ada@example.com" });
    *
    * @param next - an interval in milliseconds, counted from 1970, or a function such as
-   * `(after) => cron.nextRun(after)`
+   * `(after) => cron.nextRun(after)`. It must not be random
    * @throws `bad-option`, `schema-rejected`, `not-encodable`
    */
   schedule(

@@ -1,5 +1,5 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
-import { defineQueue } from "../../../src/index.ts";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { defineQueue, Rejection } from "../../../src/index.ts";
 import { local, summary } from "./setup.ts";
 
 local("a job stays blocked until the last job of its `after` has ended", async (shop) => {
@@ -36,4 +36,42 @@ local("`cancel` does not change a job that is done", async (shop) => {
   await queue.run("x", { id: "x" });
   equal((await queue.cancel("x")).result, false);
   equal(queue.get("x")?.state, "done");
+});
+
+const after = (...ids: string[]) => ids.map((id) => ({ queue: "steps", id }));
+
+local("`addMany` makes a job wait for one that its array lists later, even in another batch", async (shop) => {
+  const steps = shop.collection(defineQueue<string>("steps"));
+  const others = Array.from({ length: 5 }, () => ({ value: "x".repeat(100_000), delayMs: 60_000 }));
+  const jobs = [{ value: "ship", after: after("charge") }, ...others, { value: "charge", id: "charge" }];
+  equal((await steps.addMany(jobs)).result, 7);
+  const ran: string[] = [];
+  steps.work(({ value }) => {
+    ran.push(value);
+    throw new Rejection("card-declined");
+  });
+  await shop.advance(1_000);
+  deepEqual([ran, steps.counts.failed], [["charge"], 2]);
+  const cycle = [
+    { value: "nest", id: "nest" },
+    { value: "hen", id: "hen", after: after("egg") },
+    { value: "egg", id: "egg", after: after("hen") },
+  ];
+  await rejects(steps.addMany(cycle), { code: "bad-option", message: /wait for each other/ });
+  equal(steps.get("nest"), undefined);
+  await rejects(steps.addMany([{ value: "a", after: [null] }, null] as never), { code: "bad-option" });
+});
+
+local("jobs of one key keep their order when a transaction moves them behind their `after`", async (shop) => {
+  const steps = shop.collection(defineQueue<string>("steps"));
+  await shop.transaction((on) => {
+    on(steps).add("first", { key: "ada", after: after("a", "b") });
+    on(steps).add("second", { key: "ada", after: after("b") });
+    on(steps).add("third", { key: "ada", after: after("b", "a") });
+    for (const id of ["a", "b"]) on(steps).add(id, { id });
+  });
+  const ran: string[] = [];
+  steps.work(({ value }) => void ran.push(value));
+  await shop.advance(1_000);
+  deepEqual(ran, ["a", "b", "first", "second", "third"]);
 });

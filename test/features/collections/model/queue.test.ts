@@ -2,7 +2,7 @@
  * Compares a job queue with the model in `queue.ts`. Handlers wait until a step ends them, and time passes in whole seconds. To repeat a failure, call
  * `play` with only its seed.
  */
-import { deepEqual, equal, fail, ok } from "node:assert/strict";
+import { deepEqual, equal, fail, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { JOB_STATES } from "../../../../src/collections/state/queue/index.ts";
@@ -21,7 +21,15 @@ import { localCollections } from "../../../../src/testing/index.ts";
 import { START_MS } from "../../../../src/testing/local-machine.ts";
 import { FIRST_SEED, SEEDS } from "../../../support/seeds.ts";
 import { FuzzRandom } from "../../../system/fuzz/fuzz-random.ts";
-import { type ModelJob, type Outcome, QueueModel, type Settings, type Slot } from "./queue.ts";
+import {
+  inSentOrder,
+  type JobWrite,
+  type ModelJob,
+  type Outcome,
+  QueueModel,
+  type Settings,
+  type Slot,
+} from "./queue.ts";
 
 type Jobs = Queue<number, number, number>;
 type Info = JobInfo<number, number, number>;
@@ -44,6 +52,7 @@ type Handler = Started & { readonly slot: Slot; readonly startedAtMs: number };
 
 const IDS = [..."abcdefghij"];
 const LEASE_MS = 5_000;
+const CYCLE = { code: "bad-option", message: /wait for each other/ };
 
 function settingsOf(chance: FuzzRandom): Settings {
   const rate = () => (chance.isOneIn(4) ? { rate: { count: 1 + chance.below(3), perMs: 2_000 } } : {});
@@ -175,7 +184,7 @@ class Run {
   }
 
   /** A write that fits into a transaction. `expect` applies it to the model. */
-  #write(): { call: (queue: Writes) => unknown; expect: () => unknown } {
+  #write(): JobWrite & { call: (queue: Writes) => unknown; expect: () => unknown } {
     const [model, chance] = [this.#model, this.#chance];
     const write = (name: keyof Writes, input: unknown[], expect: () => unknown) => {
       this.history.push([name, ...input]);
@@ -186,8 +195,9 @@ class Run {
     const name = chance.pick(["add", "add", "add", "add", "add", "cancel", "retry", "retry", "delete"] as const);
     const [value, options] = [++this.#lastValue, this.#options()];
     const id = options.id as string;
-    if (name !== "add") return write(name, [id], () => model[name](id));
-    return write(name, [value, options], () => ({ queue: "jobs", id, isNew: model.add(id, value, options) }));
+    if (name !== "add") return { id, ...write(name, [id], () => model[name](id)) };
+    const expect = () => ({ queue: "jobs", id, isNew: model.add(id, value, options) });
+    return { id, after: options.after ?? [], ...write(name, [value, options], expect) };
   }
 
   async #writeAlone(): Promise<void> {
@@ -199,23 +209,31 @@ class Run {
     const throws = this.#chance.isOneIn(4);
     this.history.push(["transaction", { throws }]);
     const writes = [0, 1, 2].map(() => this.#write());
+    const ordered = inSentOrder(writes);
+    // Reads in the callback see the writes in the order of the calls.
+    const keepsOrder = ordered?.every((write, at) => write === writes[at]) === true;
     const thrown = new Error("thrown");
     const done = this.shop.transaction((on) => {
       for (const { call, expect } of writes) {
         call(on(this.#queue));
-        if (throws) continue;
+        if (throws || !keepsOrder) continue;
         expect();
         this.#compareReads();
       }
       if (throws) throw thrown;
     });
-    await done.catch((error) => error === thrown || Promise.reject(error));
+    if (throws) return rejects(done, (error) => error === thrown);
+    if (ordered === undefined) return rejects(done, CYCLE);
+    if (!keepsOrder) for (const { expect } of ordered) expect();
+    await done;
   }
 
   async #addMany(): Promise<void> {
     const jobs = this.#chance.list(8, () => ({ ...this.#options(), value: ++this.#lastValue }));
     this.history.push(["addMany", jobs]);
-    const added = jobs.filter((job) => this.#model.add(job.id as string, job.value, job));
+    const ordered = inSentOrder(jobs.map((job) => ({ id: job.id, after: job.after ?? [], job })));
+    if (ordered === undefined) return rejects(this.#queue.addMany(jobs), CYCLE);
+    const added = ordered.filter(({ job }) => this.#model.add(job.id as string, job.value, job));
     equal((await this.#queue.addMany(jobs)).result, added.length);
   }
 

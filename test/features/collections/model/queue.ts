@@ -58,6 +58,29 @@ const holdsPlace = (job: ModelJob): boolean =>
   job.state === "waiting" ||
   (job.state === "delayed" && job.startedAtMs !== undefined && job.key !== undefined && !job.givesWay);
 
+/** Only a write that adds its job has `after`. */
+export type JobWrite = { readonly id?: string | undefined; readonly after?: JobOptions["after"] };
+
+/**
+ * The order in which a transaction or `addMany` applies its writes: always the first one that waits for no other. A write waits for the earlier
+ * ones to its own job and to the jobs in its `after`, and for the first that adds such a job. Undefined for a cycle.
+ */
+export function inSentOrder<T extends JobWrite>(writes: readonly T[]): T[] | undefined {
+  const waitsFor = (write: T, other: T): boolean => {
+    const isEarlier = writes.indexOf(other) < writes.indexOf(write);
+    if (other.id === write.id) return isEarlier && other.id !== undefined;
+    const isFirstAdd = other === writes.find(({ id, after }) => id === other.id && after !== undefined);
+    return (isEarlier || isFirstAdd) && (write.after ?? []).some(({ id }) => id === other.id);
+  };
+  const [left, ordered] = [[...writes], [] as T[]];
+  while (left.length > 0) {
+    const at = left.findIndex((write) => !left.some((other) => waitsFor(write, other)));
+    if (at < 0) return undefined;
+    ordered.push(...left.splice(at, 1));
+  }
+  return ordered;
+}
+
 export class QueueModel {
   jobs: ModelJob[] = [];
   slots: Slot[] = [];
