@@ -4,7 +4,6 @@ import { MosaikError, mosaikError } from "../env/index.ts";
 import { encodeMessagePackText } from "../wire/index.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-type Pair = readonly [output: unknown, given: unknown];
 
 const NAME_LENGTH_MAX = 64;
 const ERASED = "the schema strips the stored field";
@@ -18,7 +17,7 @@ const ERASED = "the schema strips the stored field";
 export function withKeptFields<T>(output: T, given: unknown, stored: unknown): T {
   if (output === given || !isObject(output) || !isObject(given) || !isObject(stored)) return output;
   if (!isRecord(output)) {
-    const name = findErasedField([[output, given]], [stored]);
+    const name = findErasedField([output], [given], [stored]);
     if (name === undefined) return output;
     const message = `${ERASED} \`${name.slice(0, NAME_LENGTH_MAX)}\` inside an array, where \`update\` cannot keep it: add it to the schema, or remove it in the callback`;
     throw mosaikError("schema-rejected", message, {
@@ -44,32 +43,33 @@ export function isErasedField(error: unknown): boolean {
 }
 
 /**
- * Names a field that an output lacks, although its input and one of the stored values have it.
- *
- * @param pairs - everything at one path, in which all items of an array count as the same step
+ * Names a stored field that fewer outputs than inputs have. It counts them, because a schema may reorder the items.
+ * Each list has everything at one path, in which all items of an array count as the same step.
  */
-function findErasedField(pairs: readonly Pair[], stored: readonly unknown[]): string | undefined {
-  const storedFields = new Map<string | undefined, unknown[]>();
-  for (const value of stored) for (const [name, field] of partsOf(value)) add(storedFields, name, field);
-  const inner = new Map<string | undefined, Pair[]>();
-  for (const [output, given] of pairs) {
-    if (output === given) continue;
-    const [outputs, parts] = [partsOf(output), partsOf(given)];
-    for (const [at, [name, field]] of parts.entries()) {
-      if (!storedFields.has(name)) continue;
-      if (name === undefined) {
-        if (outputs.length === parts.length) add(inner, name, [outputs[at]?.[1], field]);
-      } else if (isRecord(output)) {
-        if (!Object.hasOwn(output, name)) return name;
-        add(inner, name, [output[name], field]);
-      }
-    }
-  }
-  for (const [name, nested] of inner) {
-    const found = findErasedField(nested, storedFields.get(name) ?? []);
+function findErasedField(
+  outputs: readonly unknown[],
+  given: readonly unknown[],
+  stored: readonly unknown[],
+): string | undefined {
+  if (outputs.every((output, at) => output === given[at])) return undefined;
+  const records = outputs.filter(isRecord).length;
+  // The schema removes items, or turns them into something else.
+  if (outputs.length !== given.length || records < given.filter(isRecord).length) return undefined;
+  const [outputParts, storedParts] = [partsByName(outputs), partsByName(stored)];
+  for (const [name, parts] of partsByName(given)) {
+    const [kept = [], before] = [outputParts.get(name), storedParts.get(name)];
+    if (before === undefined || (name !== undefined && records === 0)) continue;
+    const found = name !== undefined && kept.length < parts.length ? name : findErasedField(kept, parts, before);
     if (found !== undefined) return found;
   }
   return undefined;
+}
+
+function partsByName(values: readonly unknown[]): ReadonlyMap<string | undefined, readonly unknown[]> {
+  const lists = new Map<string | undefined, unknown[]>();
+  for (const value of values)
+    for (const [name, part] of partsOf(value)) if (lists.get(name)?.push(part) === undefined) lists.set(name, [part]);
+  return lists;
 }
 
 /** The fields of an object, or without names the items of an array, a `Set` or a `Map`. */
@@ -77,10 +77,6 @@ function partsOf(value: unknown): readonly (readonly [name: string | undefined, 
   if (!isObject(value) || ArrayBuffer.isView(value)) return [];
   if (!(Symbol.iterator in value)) return Object.entries(value);
   return Array.from(value as unknown as Iterable<unknown>, (item) => [undefined, item]);
-}
-
-function add<T>(lists: Map<string | undefined, T[]>, name: string | undefined, item: NoInfer<T>): void {
-  if (lists.get(name)?.push(item) === undefined) lists.set(name, [item]);
 }
 
 /** A client returns a stored `Buffer` as a `Uint8Array`, so equal bytes count too. */

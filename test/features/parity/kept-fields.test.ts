@@ -14,12 +14,14 @@ type User = z.infer<typeof User>;
 const Users = defineMap("users", { schema: User });
 const Admin = defineCell("admin", { schema: User });
 const Strict = defineMap("strict", { schema: User.strict() });
-const PLAIN = [defineMap("users"), defineCell("admin"), defineMap("strict")];
+const Scores = z.array(z.object({ points: z.number(), note: z.string().optional() }));
+const Board = defineCell("board", { schema: Scores.transform((all) => all.toSorted((a, b) => a.points - b.points)) });
+const PLAIN = [defineMap("users"), defineCell("admin"), defineMap("strict"), defineCell("board")];
 const rename = (user: User | undefined): User => ({ ...user, name: "bob" });
 
 for (const side of ["the caller's", "the gateway's"]) {
   const scenario = (title: string, play: Parameters<typeof parity>[1]): void =>
-    parity(`${title}, with ${side} schema`, play, side === "the caller's" ? PLAIN : [Users, Admin, Strict]);
+    parity(`${title}, with ${side} schema`, play, side === "the caller's" ? PLAIN : [Users, Admin, Strict, Board]);
   /** A client that passes only the name leaves the schema to its gateway. */
   const chosen = <T extends { readonly name: string }>(definition: T, subject: string): T =>
     (subject === "client" && side === "the gateway's" ? definition.name : definition) as T;
@@ -39,6 +41,13 @@ for (const side of ["the caller's", "the gateway's"]) {
     deepEqual(stored.get("a"), { name: "cyd", address: ada.address });
     await users.update("a", () => ({ name: "cyd", address: { city: "Bern" } }));
     deepEqual(stored.get("a"), { name: "cyd", address: { city: "Bern" } });
+  });
+
+  scenario("`update` accepts a schema that sorts an array", async (from, { group, subject }) => {
+    const board = from.collection(chosen(Board, subject));
+    await board.set([{ points: 2, note: "record" }]);
+    await board.update((all = []) => [...all, { points: 1 }]);
+    deepEqual(group.collection(Board).get(), [{ points: 1 }, { points: 2, note: "record" }]);
   });
 
   scenario("`update` fails if it cannot keep a stored field", async (from, { group, subject }) => {
