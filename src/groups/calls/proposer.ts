@@ -61,6 +61,8 @@ export interface Submission extends CallDeadline {
   readonly support?: ((isLate: boolean) => CommandSupport | MosaikError) | undefined;
   /** The caller does not ask for the results. */
   readonly ignoresResults?: boolean;
+  /** Its command has an idempotency key. */
+  readonly isKeyed?: boolean;
   onApplied(batch: AppliedBatch): void;
   onFailed(error: MosaikError): void;
 }
@@ -73,7 +75,10 @@ export interface ProposedBatch {
   number: number;
   /** The batch's place in the queue of unsent batches. */
   place: ListNode<Proposed> | undefined;
-  /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
+  /**
+   * The call has already settled. The batch is still resent, because a session's numbers must have no gaps. A keyed one
+   * ends the session instead.
+   */
   isAbandoned: boolean;
   /**
    * The members that cannot apply it, according to the leader. The call fails once the session has ended without this
@@ -111,6 +116,7 @@ const NO_ROOM_AFTER_US = 2_000_000;
  * - The outcome of a sent command is `unknown` until this node's replica has applied it, or the end of its session.
  *   That of a command that was not sent is `not-applied`.
  * - A command is in one session at a time. It enters the next one only after the end of the last was applied here.
+ * - A keyed command is not resent after its call has settled, because a repeat may have run, and its key expired.
  * - Waiting and sent commands together stay within `LIMITS.windowEntriesMax` and `windowBytesMax`, plus the reserve.
  */
 export class Proposer {
@@ -123,6 +129,7 @@ export class Proposer {
   #session: Index | undefined;
   #connection: LeaderConnection | undefined;
   #isOpening = false;
+  #isClosing = false;
   /** The last number sent over the current connection. */
   #sentUpTo = 0;
   /** When a command of this node was last applied, as of the last sweep. */
@@ -260,7 +267,7 @@ export class Proposer {
     this.#connection = connection;
     this.#rewindForResend(0);
     this.#progressUs = this.#nowUs();
-    this.#isOpening = false;
+    this.#isOpening = this.#isClosing = false;
     this.pump();
   }
 
@@ -280,9 +287,16 @@ export class Proposer {
     // If this node leads, `send` may end the session.
     while (this.#session !== undefined && !this.#connection.isFull) {
       const batches = this.#nextFrame();
-      if (batches.length === 0) return;
+      if (batches.length === 0) return this.#closeSessionIfStuck(this.#connection);
       if (!this.#connection.send(this.#session, batches)) return;
     }
+  }
+
+  /** A session cannot skip a number, so the calls behind a batch that must not be resent continue in a new one. */
+  #closeSessionIfStuck(connection: LeaderConnection): void {
+    if (this.#isClosing || !mustNotResend(this.#nextUnsent())) return;
+    this.#isClosing = true;
+    connection.closeSession(this.#key);
   }
 
   /** Called when this node's replica has applied the opening of a session. */
@@ -440,7 +454,7 @@ export class Proposer {
       last instanceof CallPack ? bytesOf(last.batchOf(last.number, number - last.number)) : (last?.bytes ?? 0);
     if (nowUs - this.#progressUs <= RESEND_AFTER_US + bytes * SLOW_LINK_US_PER_BYTE) return;
     this.#progressUs = nowUs;
-    this.#isOpening = false;
+    this.#isOpening = this.#isClosing = false;
     this.#rewindForResend(Math.max(0, number - 1));
     this.pump();
   }
@@ -522,7 +536,7 @@ export class Proposer {
     this.#sent = new SentBatches();
     this.#key = this.#newKey();
     this.#session = undefined;
-    this.#isOpening = false;
+    this.#isOpening = this.#isClosing = false;
     this.#sentUpTo = 0;
     this.pump();
   }
@@ -579,7 +593,7 @@ export class Proposer {
     let commands = 0;
     const isHeld = this.#connection?.isHeld === true;
     for (let proposed = this.#nextUnsent(); proposed !== undefined; proposed = this.#nextUnsent()) {
-      if (isHeld && proposed.number === 0) break;
+      if ((isHeld && proposed.number === 0) || mustNotResend(proposed)) break;
       const batch = this.#batchOf(proposed);
       commands += batch.count;
       const isFull = bytes + bytesOf(batch) > FRAME_BYTES_MAX || commands > FRAME_COMMANDS_MAX;
@@ -677,6 +691,10 @@ export class Proposer {
 
 function proposedBatch(call: Submission, bytes: number, number: number): ProposedBatch {
   return { call, bytes, number, place: undefined, isAbandoned: false, unsupportedBy: undefined, refusedFor: undefined };
+}
+
+function mustNotResend(proposed: Proposed | undefined): boolean {
+  return !(proposed instanceof CallPack) && proposed?.isAbandoned === true && proposed.call.isKeyed === true;
 }
 
 function split(pack: CallPack): ProposedBatch[] {

@@ -9,14 +9,14 @@ import { localMachine } from "../../../../src/testing/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
 import { Mails } from "../outbox-kit.ts";
-import { countOf, HOUR_MS, pay, type Till, till, tillsOf } from "./keys-kit.ts";
+import { countOf, HOUR_MS, pay, type Till, type TillOptions, till, tillsOf } from "./keys-kit.ts";
 
 const idempotency = { keepMs: HOUR_MS };
 const key = (idempotencyKey: string) => ({ idempotencyKey });
 
-async function threeTills(nodes: Nodes): Promise<[Till, Till, Till]> {
+async function threeTills(nodes: Nodes, options?: TillOptions): Promise<[Till, Till, Till]> {
   const { start, deploy } = tillsOf(nodes, 3);
-  const [ada, bob, cyd] = [await start("ada"), await start("bob"), await deploy("cyd")];
+  const [ada, bob, cyd] = [await start("ada", options), await start("bob", options), await deploy("cyd", options)];
   if (!ada.isLeader) await ada.transferLeadership(nodes.network("ada").peerId);
   return [ada, bob, cyd];
 }
@@ -77,6 +77,30 @@ scenario("a key is kept for `keepMs`, through restarts from the log and from a s
   await nodes.sleep(200);
   equal(await pay(group, "a", 6), 2);
 });
+
+for (const isolated of ["ada", "cyd"])
+  scenario(
+    `a call that timed out on ${isolated} is not applied once the key of its repeat has expired`,
+    async (nodes) => {
+      const [ada, bob, cyd] = await threeTills(nodes, { idempotency: { keepMs: 20_000 } });
+      const group = isolated === "ada" ? ada : cyd;
+      await pay(group, "first");
+      nodes.cut([isolated], isolated === "ada" ? ["bob", "cyd"] : ["ada", "bob"]);
+      const patient = { timeoutMs: 120_000 };
+      const before = group.execute({ pay: { cents: 1 } }, patient);
+      const timedOut = rejects(pay(group, "a"), { code: "outcome-unknown" });
+      const after = group.execute({ pay: { cents: 2 } }, { ...patient, ...key("b") });
+      await timedOut;
+      equal(await pay(bob, "a"), 2);
+      await nodes.sleep(30_000);
+      nodes.heal();
+      await Promise.all([before, after]);
+      deepEqual(
+        (await bob.execute("list")).result.map(({ cents }) => cents),
+        [5, 5, 1, 2],
+      );
+    },
+  );
 
 for (const isOpen of [true, false])
   scenario(`a member that catches up from a snapshot gets its ${isOpen ? "result" : "`Rejection`"}`, async (nodes) => {
