@@ -99,7 +99,7 @@ it("opens only once a topic's subscription is confirmed", async () => {
   equal(await first, COMMENT);
 });
 
-it("ends normally for a close, an outage or an abort, and fails for any other error", async () => {
+it("ends normally for a close, an outage, a `Rejection` or an abort, and fails for any other error", async () => {
   const textAfter = (reason: unknown): Promise<string> => {
     const { source } = makeSource();
     source.end({ reason });
@@ -107,6 +107,7 @@ it("ends normally for a close, an outage or an abort, and fails for any other er
   };
   for (const reason of [mosaikError("closed", ""), mosaikError("group-offline", ""), AbortSignal.abort().reason])
     equal(await textAfter(reason), COMMENT);
+  equal(await textAfter(mosaikError("query-rejected", "")), COMMENT);
   await rejects(textAfter(new Error("a bug")), /a bug/);
 });
 
