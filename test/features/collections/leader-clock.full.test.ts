@@ -5,6 +5,7 @@ import type { CollectionGroup } from "../../../src/collections/index.ts";
 import { SimDisk } from "../../../src/storage/index.ts";
 import { defineMap, releaseOf } from "../../compat/builds/builds.ts";
 import { Nodes } from "../../support/groups/nodes.ts";
+import { FIRST_SEED } from "../../support/seeds.ts";
 
 const Logins = defineMap<string, number>("logins");
 const release = await releaseOf("0.13.0");
@@ -13,7 +14,7 @@ const leftMs = (group: CollectionGroup, key: string): number => group.collection
 
 for (const leader of ["old", "new"]) {
   test(`lifetimes agree with 0.13.0 under the ${leader} leader, and follow the leader's clock after the upgrade`, async () => {
-    const nodes = new Nodes(1, { eventsMax: 3_000_000, virtualMsMax: 3_600_000 });
+    const nodes = new Nodes(FIRST_SEED, { eventsMax: 3_000_000, virtualMsMax: 3_600_000 });
     await nodes.world.run(async () => {
       const disk = new SimDisk("old", nodes.world.random.fork("disk"));
       const start = async (name: string, options = {}) =>

@@ -1,9 +1,9 @@
 import { equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { defineMap, defineQueue, defineService, defineStream } from "../../../../src/index.ts";
-import { simulate } from "../../../../src/sim/index.ts";
 import { localCollections } from "../../../../src/testing/index.ts";
 import { Counter, scenario } from "../../../support/groups/nodes.ts";
+import { simulate } from "../../../support/simulate.ts";
 
 /** The compiler accepts this for any options, as it does when an application passes one object to several calls. */
 const ODD = { signal: undefined, colour: "red" } as { readonly signal?: undefined };

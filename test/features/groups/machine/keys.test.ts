@@ -4,10 +4,10 @@ import { it } from "node:test";
 import { z } from "zod";
 import { LIMITS } from "../../../../src/env/index.ts";
 import { command, defineClassMachine, defineMachine, type MosaikError } from "../../../../src/index.ts";
-import { simulate } from "../../../../src/sim/index.ts";
 import { localMachine } from "../../../../src/testing/index.ts";
 import { expectErrors, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 import { expectProblem, expectResolved } from "../../../support/groups/problem-kit.ts";
+import { simulate } from "../../../support/simulate.ts";
 import { Mails } from "../outbox-kit.ts";
 import { countOf, HOUR_MS, pay, type Till, type TillOptions, till, tillsOf } from "./keys-kit.ts";
 
