@@ -155,3 +155,17 @@ scenario(
   },
   SEEDS,
 );
+
+scenario(
+  "a strong read of an idle group sees what has expired while its host was suspended",
+  async (nodes) => {
+    const roles = await leaderAndFollowers(nodes);
+    const logins = roles.writer.collection(Logins);
+    await logins.set("ada", 1, { ttlMs: 600_000 });
+    await nodes.sleep(45_000);
+    for (const name of Object.keys(roles)) jump(nodes, name, 3_600_000);
+    await roles.writer.sync();
+    equal(logins.has("ada"), false);
+  },
+  SEEDS,
+);
