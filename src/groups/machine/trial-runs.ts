@@ -66,13 +66,19 @@ const STEPS_PER_TRIAL = 10;
 export class ThrowingCommand {
   #steps = STEPS_AT_FIRST / STEPS_FACTOR;
   #left = 0;
+  #hasGivenUp = false;
 
   get isTried(): boolean {
-    return this.#left > 0;
+    return this.#left > 0 && !this.#hasGivenUp;
   }
 
   onTrial(steps: number): void {
     this.#left -= steps + STEPS_PER_TRIAL;
+  }
+
+  /** A trial saw the throw, but the state was too large to confirm it on a copy. More trials would only add to each rebuild. */
+  giveUp(): void {
+    this.#hasGivenUp = true;
   }
 
   /** The command threw, in a trial or in the real state. */
