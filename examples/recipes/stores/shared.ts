@@ -7,5 +7,5 @@ export const web = network.collections.join("web");
 /** A map's keys are limited to 1 KiB, but the libraries build theirs from user input. */
 export const hash = (key: string | number) => createHash("sha256").update(String(key)).digest("base64url");
 
-/** Uses the node's wall clock, so an outage cannot extend a session or a block. With 0, the entry never expires. */
-export const expiry = (ms: number) => (ms > 0 ? { expiresAt: network.clock.nowMs() + Math.ceil(ms) } : {});
+/** With 0, the entry never expires. */
+export const expiry = (ms: number) => (ms > 0 ? { ttlMs: Math.ceil(ms) } : {});

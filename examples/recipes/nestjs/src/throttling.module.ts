@@ -7,8 +7,7 @@ import { NETWORK } from "./mosaik.module.js";
 
 function createStorage(network: Network): ThrottlerStorage {
   const hits = network.collections.join("web").collection(defineMap<string, number>("throttler"));
-  // Uses the wall clock, so that an outage cannot extend a block.
-  const expiry = (ms: number) => ({ expiresAt: network.clock.nowMs() + Math.ceil(ms) });
+  const expiry = (ms: number) => ({ ttlMs: Math.max(1, Math.ceil(ms)) });
   return {
     async increment(client, windowMs, limit, blockMs, name) {
       const key = createHash("sha256").update(`${name}:${client}`).digest("base64url"); // a key has at most 1 KiB
