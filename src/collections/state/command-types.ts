@@ -54,8 +54,8 @@ export interface Write {
   /** How long the call waits for its turn. If undefined, as long as it sends keep-alives. */
   readonly waitMs?: number | undefined;
   /**
-   * The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`.
-   * Since version 2.
+   * The sender's wall clock, for job queues. Before version 7, it also decides whether the entries at the command's keys
+   * have reached their `expiresAt`. Since version 2.
    */
   readonly wallMs?: number | undefined;
   /** Set if a gateway sends the command for a remote client. Since version 3. */
