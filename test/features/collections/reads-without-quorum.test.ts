@@ -3,7 +3,6 @@ import { equal, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineMap } from "../../../src/collections/index.ts";
 import { FileDisk } from "../../sim/disks/file-disk.ts";
 import { type Nodes, scenario } from "../../support/groups/nodes.ts";
-import { join } from "./members.ts";
 
 const Texts = defineMap<string, string>("texts");
 /** Too long for the space that a full disk's log has left. */
@@ -20,12 +19,16 @@ const FAULTS = {
   stuck: { start: (disk: FileDisk) => disk.stick(), end: (disk: FileDisk) => disk.unstick() },
 };
 
-/** Three members on disk. The leader is first. */
+/**
+ * Three members on disk. The leader is first. They take no snapshot, because the leader would announce its lease again
+ * behind the next write, and it vouches only if its log ends with a command.
+ */
 async function start(nodes: Nodes): Promise<[Member, Member, Member]> {
   const members: Member[] = [];
   for (const name of ["ada", "bob", "cyd"]) {
     const disk = new FileDisk(nodes.world.random.fork(`disk/${name}`));
-    members.push({ name, disk, group: await join(nodes, name, disk) });
+    const network = await nodes.start(name, { disk });
+    members.push({ name, disk, group: network.collections.join("shop", { expect: 3 }) });
   }
   await nodes.within(20_000, Promise.all(members.map(({ group }) => group.collection(Texts).set("k", "old"))));
   await nodes.sleep(500);
