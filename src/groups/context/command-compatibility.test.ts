@@ -18,14 +18,14 @@ const [ADA, BOB] = [peer("ada"), peer("bob")];
  *
  * @param before - what Bob said before it went away
  */
-function backAgain(before: Support | undefined): CommandCompatibility {
+function backAgain(before: Support | undefined, { isAway = false, isCatchingUp = false } = {}): CommandCompatibility {
   const memberVersions = new MemberVersions(() => 0);
   if (before !== undefined) memberVersions.record(BOB, before);
   const connection = { peer: BOB, status: { canVote: true, role: "voter" }, machine: undefined } as MemberConnection;
   const connections = {
     memberVersions,
-    all: [connection],
-    get: (of: string) => (of === BOB ? connection : undefined),
+    all: isAway ? [] : [connection],
+    get: (of: string) => (of === BOB && !isAway ? connection : undefined),
   } as unknown as MemberConnections;
   const voters = [ADA, BOB].map((one) => memberId(one, store("any")));
   const raftNode = { voters, duties: { agreed: { ...OLD, commands: [] } } } as unknown as RaftNode;
@@ -34,6 +34,7 @@ function backAgain(before: Support | undefined): CommandCompatibility {
     selfId: ADA,
     connections: () => connections,
     raftNode: () => raftNode,
+    isCatchingUp: () => isCatchingUp,
     nowUs: () => 0,
   });
 }
@@ -47,4 +48,12 @@ describe("a member that has reconnected but not yet announced its commands", () 
   it("lacks a command that it lacked before, or that it never announced", () => {
     for (const before of [OLD, undefined]) deepEqual(backAgain(before).supportOf(["scale"], true), [BOB]);
   });
+});
+
+it("a member that is catching up rejects a command only on account of a connected member", () => {
+  for (const before of [OLD, undefined]) {
+    const supportIf = (isAway: boolean, isCatchingUp: boolean) =>
+      backAgain(before, { isAway, isCatchingUp }).supportOf(["scale"], true);
+    deepEqual([supportIf(true, true), supportIf(true, false), supportIf(false, true)], ["waiting", [BOB], [BOB]]);
+  }
 });
