@@ -1,9 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { mock } from "node:test";
-import { defineMap } from "../../../../src/collections/index.ts";
+import { type CollectionGroup, defineMap } from "../../../../src/collections/index.ts";
 import { CollectionsState } from "../../../../src/collections/state/index.ts";
 import { type Nodes, scenario } from "../../../support/groups/nodes.ts";
-import { three } from "../../collections/members.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const STOCK = defineMap<string, number>("stock");
@@ -32,7 +31,10 @@ scenario("the leader of a user's state machine commits every command before any 
 });
 
 scenario("a follower commits a write to a collection first, and keeps it if it throws on the leader", async (nodes) => {
-  const groups = await three(nodes);
+  // No snapshots: the leader would announce its lease again behind the next write, and so not vouch for that write.
+  const groups: CollectionGroup[] = [];
+  for (const name of NAMES) groups.push((await nodes.start(name)).collections.join("shop", { expect: 3 }));
+  await Promise.all(groups.map((group) => group.when.online()));
   const leader = groups.findIndex((group) => group.isLeader);
   const stock = groups[(leader + 1) % 3]?.collection(STOCK);
   ok(stock !== undefined);
