@@ -78,8 +78,10 @@ async function sendOrLookUp(
     const { position, result } = await calls
       .query(query, { ...deadline, consistency: isRefused ? "strong" : "weak" })
       .catch((cause: unknown) => {
-        // A caller would take the other refusals as final. `command-unsupported` may have used up the deadline.
-        throw isRefused && !MosaikError.is(error, "command-unsupported") ? cause : error;
+        // A caller would take the other refusals as final, and a snapshot records every repeat as rejected.
+        // `command-unsupported` may have used up the deadline.
+        const seemsFinal = isRefused ? !MosaikError.is(error, "command-unsupported") : isReasonLost(error);
+        throw seemsFinal ? cause : error;
       });
     const first = result as NotRun["first"] | undefined;
     // A command that may have run must not be reported as `key-reused`.
