@@ -1,6 +1,7 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import type { AnyMachine, GroupCode } from "../../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
+import { FileDisk } from "../../disks/file-disk.ts";
 import { type Problem, type Release, workloadMachine } from "./workload-machine.ts";
 
 export const USUAL: Release = { isMended: true, version: 1 };
@@ -11,6 +12,7 @@ const SECOND: Release = { isMended: true, version: 2 };
  * another one.
  */
 const DISPUTES_MAX = 4;
+const SAVED_STATE = /\/snapshot-0{32}$/;
 
 /** The state machine of a run, and how it changes. */
 export interface BuildPlan {
@@ -62,6 +64,8 @@ export class Builds {
   readonly #random: SeededRandom;
   readonly #plan: BuildPlan;
   readonly #running = new Map<string, Release>();
+  /** The `frail` commands that have succeeded, as `node/input`. */
+  readonly #succeeded = new Set<string>();
   #next = 1;
   #isInFlight = false;
   #disputes = 0;
@@ -100,15 +104,25 @@ export class Builds {
     return this.#running.get(name) === this.release;
   }
 
-  /** Makes the machine of the process that starts now. */
-  machineOf({ name, machine: { life } }: SimulatedNode): ReturnType<typeof workloadMachine> {
+  /**
+   * Makes the machine of the process that starts now. A member cannot tell a command that throws before its saved state from a changed build, and
+   * waits for an operator. So only a process without a saved state throws for a `frail` command that its node has applied before.
+   */
+  machineOf({ name, disk, machine: { life } }: SimulatedNode): ReturnType<typeof workloadMachine> {
     const random = this.#random.fork(`${name}/${life}`);
     const isWeak = this.#plan.weak.has(name);
+    const hasSavedState = disk instanceof FileDisk && disk.files.paths().some((path) => SAVED_STATE.test(path));
+    const isFrail = (input: string): boolean => {
+      if (!isWeak || (hasSavedState && this.#succeeded.has(`${name}/${input}`))) return false;
+      const throws = random.fork(input).chance(1, 2);
+      if (!throws) this.#succeeded.add(`${name}/${input}`);
+      return throws;
+    };
     this.#running.set(name, this.release);
     return workloadMachine({
       ...this.release,
       keepsKeys: this.keepsKeys,
-      isFrail: (input) => isWeak && random.fork(input).chance(1, 2),
+      isFrail,
       isDrifting: () => this.#drifting?.name === name,
     });
   }
