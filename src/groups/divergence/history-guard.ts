@@ -64,9 +64,7 @@ export class HistoryGuard {
   readonly #options: HistoryGuardOptions;
   readonly #group: HistoryReports;
   readonly #storedLast: Index;
-  /** The store has the log up to the saved state, so the check needs no other member. */
-  readonly #checksAlone: boolean;
-  /** Set while the file exists, and the log continues from it. */
+  /** Set while the file exists, and the log has its entry. */
   #saved: SavedState | undefined;
   #hasFile: boolean;
   /** The member saved its state at its last stop, so no earlier process has applied a later command. */
@@ -93,9 +91,11 @@ export class HistoryGuard {
     const isReadable =
       replica.machine.plainState !== undefined && (saved?.shapeVersion ?? 1) <= context.runtime.version;
     this.knowsFields = saved !== undefined;
-    this.#saved = isReadable && saved !== undefined && saved.index >= replica.index ? saved : undefined;
+    // An older copy of the log may never reach the saved state.
+    const isInLog =
+      saved !== undefined && saved.index >= replica.index && driver.raft.termAt(saved.index) === saved.term;
+    this.#saved = isReadable && isInLog ? saved : undefined;
     this.#hadSaved = this.#saved !== undefined;
-    this.#checksAlone = this.#saved !== undefined && driver.raft.termAt(this.#saved.index) === this.#saved.term;
     this.#isVerified = !entries.some(
       (one) => one.index > replica.index && one.kind === ENTRY_COMMANDS && holdsCommands(one),
     );
@@ -117,7 +117,7 @@ export class HistoryGuard {
     if (saved === undefined) return this.#removeFile();
     this.#check = "replaying";
     // The saved state proves that its entries are committed. A leader might replace them with a snapshot instead.
-    if (this.#checksAlone) driver.enqueue({ type: "learn", prev: saved, entries: [], commit: saved.index });
+    driver.enqueue({ type: "learn", prev: saved, entries: [], commit: saved.index });
     this.onApplied(replica);
   }
 
@@ -128,9 +128,7 @@ export class HistoryGuard {
 
   /** The check is in progress, and ends without help, so a snapshot from another member must wait for it. */
   get isChecking(): boolean {
-    return (
-      this.#check === "comparing" || (this.#check === "replaying" && this.#checksAlone && !this.#options.isPaused())
-    );
+    return this.#check === "comparing" || (this.#check === "replaying" && !this.#options.isPaused());
   }
 
   /** No voter could apply a command. An observer with the previous build would, and a takeover would then change it. */

@@ -1,8 +1,10 @@
 // Deploys that the saved state must let through, and the renamed fields that it must not.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type AnyMachine, defineMachine } from "../../../../src/index.ts";
+import { SAVED_STATE_ID } from "../../../../src/storage/file/file-names.ts";
+import type { FileDisk } from "../../../sim/disks/file-disk.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
-import { office, openOffice, Service, VOTERS } from "./office-kit.ts";
+import { isRefusal, office, openOffice, Service, VOTERS } from "./office-kit.ts";
 
 const idempotency = { keepMs: 60_000 };
 type Tables = Record<string, Map<string, unknown>>;
@@ -155,4 +157,37 @@ scenario("a start deletes the saved state, so `compact` leaves no copy of erased
     equal(await hasSavedState(), false);
     await service.roll(["ada"], machine);
   }
+});
+
+for (const voters of [["ada"], VOTERS])
+  scenario(`${voters.length} members serve an older copy of their files next to a saved state`, async (nodes) => {
+    const service = await openOffice(nodes, voters, "files");
+    const disks = voters.map((name) => service.disks.get(name) as FileDisk);
+    const copies = disks.map((disk) => ({ disk, copy: disk.copy() }));
+    for (let left = 20; left > 0; left--) await service.of("ada").execute({ buy: `later-${left}` });
+    await service.stop(...voters);
+    // Unpacking an archive replaces the log, and deletes no other file.
+    for (const { disk, copy } of copies) {
+      const path = disk.files.paths().find((one) => one.endsWith(SAVED_STATE_ID)) as string;
+      const bytes = disk.files.bytes(path) as Uint8Array;
+      disk.putBack(copy);
+      disk.files.place(path, bytes);
+    }
+    await service.restart(voters, office(), { hasUnseenHistory: true });
+    await service.expectPrices(...voters);
+  });
+
+scenario("a command that throws in only one replay stops its member until the next restart", async (nodes) => {
+  const service = new Service(nodes);
+  const sound = storing(() => 1);
+  await service.restart(VOTERS, sound);
+  await service.buy("ada");
+  await service.start(
+    "ada",
+    storing(() => new Array(-1)),
+  );
+  await rejects(service.buy("ada"), isRefusal(/`buy` succeeded in an earlier build.*this member waits/));
+  await service.buy("bob");
+  await service.start("ada", sound);
+  await service.expectPrices(...VOTERS);
 });

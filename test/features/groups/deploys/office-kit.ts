@@ -57,7 +57,7 @@ export function office({ cents = 200, version = 1, fields = [], hasEffects = fal
 }
 export type Office = Group<ReturnType<typeof office>>;
 
-export interface StartOptions extends Pick<NodeOptions, "create"> {
+export interface StartOptions extends Pick<NodeOptions, "create" | "hasUnseenHistory"> {
   readonly acceptHistory?: number | undefined;
 }
 
