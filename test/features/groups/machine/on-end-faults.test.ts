@@ -1,8 +1,9 @@
 // `onEnd` and `idempotencyKey` through crashes, outages, deploys, shutdowns and restores.
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
-import { it } from "node:test";
+import { it, mock } from "node:test";
 import { z } from "zod";
 import type { CollectionsRegistry } from "../../../../src/collections/index.ts";
+import { JobReporter } from "../../../../src/collections/outbox/job-reporter.ts";
 import * as mosaik from "../../../../src/index.ts";
 import { asStorySim } from "../../../sim/stories/story-sim.ts";
 import { scenario } from "../../../support/groups/nodes.ts";
@@ -131,8 +132,11 @@ scenario("reports wait quietly while the state machine's group is down, and do n
   await nodes.sleep(10_000);
   ada.charges.work(charge(), { concurrency: 20 });
   const { position } = ada.jobs;
-  await nodes.sleep(61_000);
-  ok(ada.jobs.position - position < 200, `${ada.jobs.position - position} commands`);
+  const runs = mock.method(JobReporter.prototype, "run").mock;
+  await nodes.sleep(61_000).finally(() => runs.restore());
+  // Each report runs every six seconds. How many runs share a command depends on the seed.
+  equal(runs.callCount(), 20 * 11);
+  ok(ada.jobs.position - position < 2 * runs.callCount(), `${ada.jobs.position - position} commands`);
   deepEqual(
     ada.network.status().problems.filter(({ code }) => code === "on-end-failed"),
     [],
