@@ -116,7 +116,9 @@ it("`checkMachine` runs `applyBatch` during a snapshot too, and says why the opt
   );
   const frozen = (size: number) => {
     const accounts = () => new Map(Array.from({ length: size }, (_, id) => [id, { cents: 0 }]));
-    return functions(1, undefined, { state: () => ({ accounts: Object.freeze(accounts()) }) });
+    // A replica copies the initial state, so only a command can leave a frozen Map in it.
+    const pay = (state: { accounts: Accounts }) => void (state.accounts = Object.freeze(accounts()));
+    return functions(1, undefined, { commands: { pay } });
   };
   checkMachine(frozen(128), options);
   throws(() => checkMachine(frozen(129), options), /has no effect .* because a large Map is frozen/);
