@@ -10,7 +10,8 @@ test("the default logger distinguishes nodes with the same name", async (t) => {
     names.push(JSON.parse(line).node);
     done();
   });
-  for (const { discovery } of networks) discovery.peers({ unknown: true } as never);
+  // An observer warns that this work never runs.
+  for (const { groups } of networks) void groups.join("group", { leadership: "observer" }).whileLeader(() => {});
   write.mock.restore();
   deepEqual(
     names,

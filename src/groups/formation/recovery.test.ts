@@ -112,6 +112,7 @@ class Bench {
       driver,
       replica,
       timeMs: 0,
+      history: {},
       recordApplied: noteApplied,
       inDoubt: { read: () => [], report: () => {} },
     };
