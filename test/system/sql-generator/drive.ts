@@ -71,6 +71,10 @@ async function driveConnection(steps: ConnectionStep[], context: Context): Promi
   await connection.close();
 }
 
+function awaitsOtherWrite(step: DatabaseStep): boolean {
+  return step.do === "disturb" ? step.how === "write" : "steps" in step && step.steps.some(awaitsOtherWrite);
+}
+
 async function driveDatabase(steps: DatabaseStep[], context: Context): Promise<void> {
   const { system, recorder } = context;
   const pending: Promise<void>[] = [];
@@ -83,13 +87,14 @@ async function driveDatabase(steps: DatabaseStep[], context: Context): Promise<v
     if (step.do === "disturb") return system.disturb(step.how);
     if (step.do === "together") return Promise.allSettled(step.steps.map((inner) => run(scope, inner)));
     if (step.do !== "transaction") return call(scope, step, context);
-    return recorder.observe("transaction", () =>
-      scope.transaction((tx) => {
-        const callback = runCallback(tx, step);
-        pending.push(callback);
-        return callback;
-      }),
-    );
+    const work = (tx: Scope): Promise<void> => {
+      const callback = runCallback(tx, step);
+      pending.push(callback);
+      return callback;
+    };
+    // By default, a callback holds the writer lock, so it would wait for another member's write until its deadline.
+    const options = scope === system.db && awaitsOtherWrite(step) ? { optimistic: true } : undefined;
+    return recorder.observe("transaction", () => scope.transaction(work, options));
   };
   for (const step of steps) {
     await run(system.db, step).catch(ignore);

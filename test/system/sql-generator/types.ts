@@ -52,7 +52,7 @@ export interface Target {
 }
 
 export interface Scope extends Target {
-  transaction(work: (tx: Scope) => Promise<void>): Promise<void>;
+  transaction(work: (tx: Scope) => Promise<void>, options?: { optimistic: boolean }): Promise<void>;
 }
 
 export interface Connection extends Target {
