@@ -125,6 +125,7 @@ export function checkNotPromise(option: string, result: unknown, name?: string):
  */
 export function checkIdempotencyKey(key: unknown): string {
   if (typeof key === "string" && key !== "") return key;
-  const got = key === "" ? "an empty one" : kindOf(key);
+  // The portable client has this function, and cannot load the module of Node that `kindOf` needs.
+  const got = key === "" ? "an empty one" : Object(key) === key ? "an object" : String(key);
   throw badOption("idempotencyKey", `must be a string that is not empty, got ${got}: pass a key, or omit the option`);
 }
