@@ -18,7 +18,13 @@ export const QUICK_SEED = 1;
 const UNHARMED: Bounds = { waitMs: 500, lanes: { timerJob: 1_000, outcome: 1_000 } };
 /** A caller gives up on an unresponsive server after 8 s. */
 const RPC_MS = 9_000;
-const ELECTION: Bounds = { waitMs: 2_600, lanes: { whileLeader: 3_500, rpc: RPC_MS }, mayFail: ["whileLeader"] };
+/** A call's default timeout, whose timer is rounded up to a whole millisecond. */
+const RPC_TIMEOUT_MS = 10_001;
+const ELECTION: Bounds = {
+  waitMs: 2_600,
+  lanes: { whileLeader: 3_500, rpc: RPC_MS, "outcome@hit": 1_000 },
+  mayFail: ["whileLeader"],
+};
 const TRANSFER: Bounds = { ...UNHARMED, mayFail: ["whileLeader"] };
 
 /** Together they take less than a minute of CPU time. The operators' table in docs/operating/troubles.md states the same times. */
@@ -30,12 +36,12 @@ export const QUICK_CASES: Readonly<Record<string, Bounds>> = {
   "three/leader.freeze#0": ELECTION,
   // The reluctant voter writes back to back, so a commit does not need the other follower.
   "reluctant/leader.freeze#2": ELECTION,
-  "three/follower.freeze#0": { ...UNHARMED, lanes: { rpc: RPC_MS } },
+  "three/follower.freeze#0": { ...UNHARMED, lanes: { rpc: RPC_MS, "outcome@hit": 1_000 } },
   "three/leader.fullDisk#0": { ...TRANSFER, lanes: { ...UNHARMED.lanes, "command@hit": 500, "map@hit": 500 } },
   "three/leader.slowDisk#0": TRANSFER,
   "three/all.forgottenConnections#0": {
     waitMs: 5_000,
-    lanes: { whileLeader: 6_000, rpc: 10_000 },
+    lanes: { whileLeader: 6_000, rpc: RPC_TIMEOUT_MS },
     mayFail: ["whileLeader", "rpc", "topic", "lockHeld5s"],
   },
   "three/follower.forgottenConnections#0": {

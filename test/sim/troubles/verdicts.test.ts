@@ -5,7 +5,7 @@ import { FIRST_SEED } from "../../support/seeds.ts";
 import { findViolations } from "./bounds.ts";
 import { findRegressions, isHarmless } from "./compare.ts";
 import { Draws, VARIANTS } from "./run/draws.ts";
-import type { LaneName } from "./run/probe.ts";
+import { type LaneName, Probe } from "./run/probe.ts";
 import type { ReportedProblem, Run } from "./run/run.ts";
 import { statusFindings } from "./status-checks.ts";
 
@@ -64,6 +64,25 @@ test("a lane is out of bounds only if a repeat confirms it", async () => {
   for (const run of [runOf(2_001), runOf(0, 1), runOf(5_001, 0, "map@hit")]) equal(await count(run), 1);
   for (const run of [runOf(2_000), runOf(0, 1, "whileLeader"), runOf(9_000, 1, "rpc@hit")]) equal(await count(run), 0);
   equal(await count(runOf(2_001), runOf(2_000)), 0);
+});
+
+test("a freeze excuses only the outcomes that the frozen member holds", () => {
+  let nowMs = 0;
+  const probe = new Probe(() => nowMs);
+  probe.hits.set("a", "down");
+  probe.startRecording(0);
+  const holders = { held: ["b", "a"], passedOn: ["a", "b"], unstarted: [] };
+  for (const [id, members] of Object.entries(holders)) {
+    probe.expect("outcome", id);
+    for (const member of members) probe.holdOutcome(id, member);
+  }
+  probe.chargeHeldOutcomesTo("a");
+  nowMs = 6_000;
+  probe.startRecovery();
+  nowMs += 30;
+  for (const id of Object.keys(holders)) probe.end("outcome", id);
+  const { outcome, "outcome@hit": hit } = probe.finish();
+  deepEqual([outcome?.done, outcome?.waitMs, hit?.done, hit?.waitMs], [2, 6_030, 1, 30]);
 });
 
 function problemOf(

@@ -105,7 +105,12 @@ export async function startApp(deployment: Deployment, name: string, network: Ne
   const db = mosaik.openDatabase(network, definitions.Shop, options);
 
   mosaik.deliverJobs(work, data, Emitted);
-  mosaik.deliverJobs(work, data, Reported, { onEnd: ({ value }) => ({ outcome: value }) });
+  mosaik.deliverJobs(work, data, Reported, {
+    onEnd({ value }) {
+      probe.holdOutcome(value, name);
+      return { outcome: value };
+    },
+  });
   mosaik.deliverJobs(work, data, Side, {
     onEnd: ({ value }) => (value === "outcome throws" ? { broken: value } : undefined),
   });
@@ -113,7 +118,7 @@ export async function startApp(deployment: Deployment, name: string, network: Ne
   const serve = (queue: typeof Side, handler: (value: string) => void): unknown =>
     data.collection(queue).work(({ value }) => handler(value), { concurrency: 8 });
   serve(Emitted, (id) => probe.end("timerJob", id));
-  serve(Reported, () => {});
+  serve(Reported, (id) => probe.holdOutcome(id, name));
   serve(Mails, (id) => probe.end("queueA", id));
   serve(Hooks, (id) => probe.end("queueB", id));
   serve(Side, (value) => {

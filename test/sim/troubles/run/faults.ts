@@ -18,8 +18,9 @@ export const crashWithLock: Act = async (scene) => {
   await crash(scene);
 };
 
-export const freeze: Act = async ({ member, end }) => {
+export const freeze: Act = async ({ member, deployment, end }) => {
   member.pause();
+  deployment.probe.chargeHeldOutcomesTo(member.name);
   await end;
   member.resume();
 };

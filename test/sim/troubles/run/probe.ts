@@ -33,6 +33,8 @@ interface Work {
   readonly lane: Lane;
   readonly members: readonly string[];
   readonly dueMs: number;
+  /** The member that last started the job or the report of an outcome. */
+  holder?: string;
 }
 
 /** Failures that are further apart than this belong to different spans. */
@@ -132,6 +134,17 @@ export class Probe {
   chargeOutcomesTo(member: string): void {
     for (const [key, work] of this.#open)
       if (work.lane === "outcome") this.#open.set(key, { ...work, members: [member] });
+  }
+
+  holdOutcome(id: string, member: string): void {
+    const work = this.#open.get(`outcome/${id}`);
+    if (work !== undefined) work.holder = member;
+  }
+
+  /** A job or a report that a frozen member has started waits for that member, or for its lease. */
+  chargeHeldOutcomesTo(member: string): void {
+    for (const [key, work] of this.#open)
+      if (work.holder === member) this.#open.set(key, { ...work, members: [member] });
   }
 
   /** Counts all open work as failed. */
