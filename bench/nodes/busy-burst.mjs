@@ -1,33 +1,20 @@
 // A member of `busy-burst`, with one map in memory and default options. It uses only the public API.
 import { randomBytes } from "node:crypto";
+import { BaseMember } from "./base-member.mjs";
 import { built } from "./measure.mjs";
 
-const { defineMap, MosaikError, Network } = await built("index.js");
+const { defineMap, MosaikError } = await built("index.js");
 
 const Values = defineMap("values");
 /** Keeps the largest burst within the local queue of writes, which rejects the excess even on an idle host. */
 const IN_FLIGHT_MAX = 2_000;
 
-export class BusyMember {
-  #options;
-  #network;
-  #group;
+export class BusyMember extends BaseMember {
   #nextTask;
 
-  constructor(options) {
-    this.#options = options;
-  }
-
-  /** @returns the address at which others reach this node */
-  async create(bootstrap) {
-    const { secret } = this.#options;
-    this.#network = await Network.create("bench", { secret, listen: "127.0.0.1:0", bootstrap, logger: false });
-    return this.#network.status().addresses[0];
-  }
-
   async join(expect) {
-    this.#group = this.#network.collections.join("bench", { expect, leadership: this.#options.leadership });
-    await this.#group.when.online();
+    this.group = this.network.collections.join("bench", { expect, leadership: this.options.leadership });
+    await this.group.when.online();
   }
 
   /** Runs tasks back to back, with one event-loop tick between two. They wait instead of computing, so that members do not compete for cores. */
@@ -46,7 +33,7 @@ export class BusyMember {
 
   /** Writes `count` keys concurrently. @returns the milliseconds until all writes have settled, and how many failed */
   async burst(count, bytes, timeoutMs) {
-    const [values, value] = [this.#group.collection(Values), randomBytes(bytes)];
+    const [values, value] = [this.group.collection(Values), randomBytes(bytes)];
     const startMs = performance.now();
     let [nextKey, failed] = [0, 0];
     const countFailure = (error) => {
@@ -62,13 +49,7 @@ export class BusyMember {
 
   /** The number of keys, once this member has caught up. */
   async size() {
-    await this.#group.sync({ timeoutMs: 50_000 });
-    return this.#group.collection(Values).size;
-  }
-
-  async close() {
-    await this.#network?.close();
-    // The process keeps this object, and runs more members.
-    this.#network = this.#group = undefined;
+    await this.group.sync({ timeoutMs: 50_000 });
+    return this.group.collection(Values).size;
   }
 }

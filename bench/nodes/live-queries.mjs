@@ -1,8 +1,9 @@
 // A member of `live-queries`, with one state machine in memory and default options. It uses only the public API.
 import { setTimeout as sleep } from "node:timers/promises";
+import { BaseMember } from "./base-member.mjs";
 import { built } from "./measure.mjs";
 
-const { defineMachine, MosaikError, Network } = await built("index.js");
+const { defineMachine, MosaikError } = await built("index.js");
 
 const SHOWS = 1_000;
 const SEATS = 20;
@@ -15,29 +16,10 @@ const Shows = defineMachine("shows", {
   queries: { seats: ({ shows }, show) => shows[show] },
 });
 
-export class LiveMember {
-  #options;
-  #network;
-  #group;
-
-  constructor(options) {
-    this.#options = options;
-  }
-
-  /** @returns the address at which others reach this node */
-  async create(bootstrap) {
-    const { secret } = this.#options;
-    this.#network = await Network.create("bench", { secret, listen: "127.0.0.1:0", bootstrap, logger: false });
-    return this.#network.status().addresses[0];
-  }
-
+export class LiveMember extends BaseMember {
   async join(expect) {
-    this.#group = this.#network.groups.join("bench", { machine: Shows, expect });
-    await this.#group.when.online();
-  }
-
-  isLeader() {
-    return this.#group.isLeader;
+    this.group = this.network.groups.join("bench", { machine: Shows, expect });
+    await this.group.when.online();
   }
 
   /**
@@ -60,16 +42,16 @@ export class LiveMember {
   }
 
   async #subscribe(view, signal) {
-    for await (const { result } of this.#group.subscribe({ seats: view.show }, { signal }))
+    for await (const { result } of this.group.subscribe({ seats: view.show }, { signal }))
       view.json = JSON.stringify(result);
   }
 
   /** Queries again after each command that concerns its show. */
   async #watch(view, signal) {
-    const events = this.#group.watch({ signal });
+    const events = this.group.watch({ signal });
     let position;
     const refresh = async () => {
-      const answer = await this.#group.query({ seats: view.show }, { consistency: "weak" });
+      const answer = await this.group.query({ seats: view.show }, { consistency: "weak" });
       [position, view.json] = [answer.position, JSON.stringify(answer.result)];
     };
     await refresh();
@@ -83,7 +65,7 @@ export class LiveMember {
     const total = (perSecond * durationMs) / 1_000;
     const send = async (count, dueMs) => {
       try {
-        await this.#group.execute({ book: { show: count % shows, seat: count % SEATS } });
+        await this.group.execute({ book: { show: count % shows, seat: count % SEATS } });
         times.push(performance.now() - dueMs);
       } catch (error) {
         // It lowers the rate.
@@ -105,13 +87,9 @@ export class LiveMember {
   async #countStale(views) {
     const current = new Map();
     for (const { show } of views)
-      if (!current.has(show)) current.set(show, JSON.stringify((await this.#group.query({ seats: show })).result));
+      if (!current.has(show)) current.set(show, JSON.stringify((await this.group.query({ seats: show })).result));
     const count = () => views.filter(({ show, json }) => json !== current.get(show)).length;
     for (const endMs = performance.now() + CATCH_UP_MS_MAX; count() > 0 && performance.now() < endMs; ) await sleep(20);
     return count();
-  }
-
-  async close() {
-    await this.#network?.close();
   }
 }
