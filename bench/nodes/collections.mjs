@@ -65,13 +65,11 @@ export class CollectionsNode extends Keyed {
     return nowUs();
   }
 
-  /** Opens a gateway. Its modules load only here, because older builds lack it. @returns its URL */
+  /** @returns the URL of a new gateway */
   async serve(token) {
-    const [{ gateway }, { createServer }] = await Promise.all([built("gateway.js"), import("node:http")]);
-    const calls = gateway({ group: this.#group, collections: [Texts], token });
-    const server = createServer({ keepAliveTimeout: 60_000 }, calls);
-    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-    return `http://127.0.0.1:${server.address().port}/`;
+    // Loaded only here, so that it is not part of the other benchmarks' processes.
+    const { serveGateway } = await import("./http.mjs");
+    return serveGateway({ group: this.#group, collections: [Texts], token });
   }
 
   isLeader() {

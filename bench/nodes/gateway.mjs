@@ -1,5 +1,6 @@
 // HTTP clients of mosaik's gateways and of etcd's JSON API. Both use `node:http` with keep-alive.
-import { Agent, request } from "node:http";
+import { Agent } from "node:http";
+import { post } from "./http.mjs";
 import { Keyed } from "./keyed.mjs";
 import { built } from "./measure.mjs";
 
@@ -62,19 +63,4 @@ export class EtcdJsonClients extends HttpClients {
       get: async (key) => (await post({ ...target, path: "/v3/kv/range" }, { key: base64(key) })).kvs?.[0].value,
     };
   }
-}
-
-function post(target, body) {
-  return new Promise((resolve, reject) => {
-    const sent = request(target, (response) => {
-      const chunks = [];
-      response.on("data", (chunk) => chunks.push(chunk));
-      response.on("error", reject).on("end", () => {
-        const text = Buffer.concat(chunks).toString();
-        if (response.statusCode === 200) resolve(JSON.parse(text));
-        else reject(new Error(`etcd answered ${response.statusCode}: ${text}`));
-      });
-    });
-    sent.on("error", reject).end(JSON.stringify(body));
-  });
 }
