@@ -18,6 +18,7 @@ import { busyBurst } from "./busy-burst.ts";
 import { cache, LRU } from "./cache.ts";
 import { catchUp } from "./catch-up.ts";
 import { collections } from "./collections.ts";
+import { counters } from "./counters.ts";
 import { discovery } from "./discovery.ts";
 import { groupDurable, reads } from "./durable.ts";
 import { failover } from "./failover.ts";
@@ -38,6 +39,7 @@ import { Hosts } from "./hosts.ts";
 import { idle } from "./idle.ts";
 import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
+import { isIsolated, runIsolated } from "./isolated.ts";
 import { jobs } from "./jobs.ts";
 import { liveQueries, NO_READERS, WATCH } from "./live-queries.ts";
 import { lone } from "./lone.ts";
@@ -53,9 +55,11 @@ import {
   REDIS_FSYNC,
   REDIS_REPLICATED,
   REDLOCK,
+  RESTATE,
 } from "./peers.ts";
 import { regions } from "./regions.ts";
 import { DIRECT, relay } from "./relay.ts";
+import { installRestate } from "./restate.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
 import { sqlite } from "./sqlite.ts";
@@ -70,6 +74,8 @@ interface Bench {
   readonly peers: readonly string[];
   /** Another build of this package can be the peer. */
   readonly takesBuild?: boolean;
+  /** For a peer that would contact other hosts. Installs it and returns the Node program to use, and then the bench runs without a network. */
+  readonly beforeIsolation?: () => string;
 }
 
 const BENCHES: ReadonlyMap<string, Bench> = new Map([
@@ -95,6 +101,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["steady", { run: steady, peers: [ETCD, REDIS_REPLICATED], takesBuild: true }],
   ["busy-burst", { run: busyBurst, peers: [], takesBuild: true }],
   ["gateway", { run: gateway, peers: [MEMBER, REDIS_REPLICATED, ETCD, OBSERVER], takesBuild: true }],
+  ["counters", { run: counters, peers: [RESTATE], beforeIsolation: installRestate }],
   ["web-app", { run: webApp, peers: [], takesBuild: true }],
   ["jobs", { run: jobs, peers: [BULLMQ], takesBuild: true }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
@@ -164,6 +171,12 @@ async function otherBuildOf(against: string, { takesBuild }: Bench): Promise<Oth
   return { name, hosts: new Hosts({ dist: resolve(dist), profileFolder: undefined }) };
 }
 
+/** Also prints the error. */
+function exitCodeOf(error: unknown): number {
+  console.error(error instanceof MissingPeer ? error.message : error);
+  return error instanceof WrongResult ? 1 : error instanceof MissingPeer ? 2 : 3;
+}
+
 async function run(): Promise<number> {
   let chosen: Awaited<ReturnType<typeof options>>;
   try {
@@ -173,6 +186,7 @@ async function run(): Promise<number> {
     return 2;
   }
   const { bench, plan, starts, leftOut, isJson, host } = chosen;
+  if (bench.beforeIsolation !== undefined && !isIsolated()) return runIsolated(bench.beforeIsolation).catch(exitCodeOf);
   const hosts = new Hosts(host);
   /** The rows of each case, one for each start. */
   const measured = new Map<string, [Row, ...Row[]]>();
@@ -190,8 +204,7 @@ async function run(): Promise<number> {
       await endAll();
     }
   } catch (error) {
-    console.error(error instanceof MissingPeer ? error.message : error);
-    code = error instanceof WrongResult ? 1 : error instanceof MissingPeer ? 2 : 3;
+    code = exitCodeOf(error);
   } finally {
     await endAll();
   }

@@ -22,6 +22,8 @@ export const REDLOCK = "redlock";
 export const POSTGRES = "postgres";
 /** The job queue from npm, on one Redis server. */
 export const BULLMQ = "bullmq";
+/** Three Restate servers, and one process with its SDK from npm. */
+export const RESTATE = "restate";
 
 export function isWanted({ peers }: Pick<Plan, "peers">, name: string): boolean {
   return peers?.includes(name) ?? true;
