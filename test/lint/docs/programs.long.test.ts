@@ -111,7 +111,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
   it("the quick start's server survives the loss of its quorum", async () => {
     const [saved, started] = stepsOf("docs/start/five-minutes.md");
     ok(saved !== undefined && "file" in saved && started !== undefined);
-    const request = { command: "curl localhost:8003 || echo crashed", printed: ["the visit was not confirmed"] };
+    const request = { command: "curl localhost:8003 || echo crashed", printed: ["the request was not confirmed"] };
     await using reader = await Reader.open();
     await reader.follow([
       { ...saved, program: saved.program.replace('execute("add")', 'execute("add", { timeoutMs: 100 })') },
