@@ -3,7 +3,7 @@
 import { type ClockReading, readClocks } from "../collections/index.ts";
 import type { Options } from "../env/index.ts";
 import type { ClientConnection } from "./connection.ts";
-import { type CallAnswer, type Failure, withField } from "./protocol.ts";
+import { type CallAnswer, type Failure, REPLY_BYTES_MAX, withField } from "./protocol.ts";
 import type { GatewayReply } from "./replies.ts";
 import type { CallKind } from "./sender.ts";
 import type { ClientSession } from "./session.ts";
@@ -137,10 +137,10 @@ export class Batch<Call extends BatchedCall> {
       const { error, position } = answer;
       const call = this.calls[index] as Call;
       if (kind !== "execute" && kind !== "keyed" && kind !== "query") session.observe(reply.history, position);
+      // The results before this one have filled the reply. A different copy may have had room.
+      if (index > 0 && !numbers && isReplyFull(answer)) continue;
       if (kind === "keyed" && (provesNoEffect(answer) || KEYED_REFUSAL_CODES.includes(attemptCodeOf(answer))))
         call.keyedArrivals--;
-      // The reads before this one have filled the reply.
-      if (error?.code === "too-large" && reply.answers && index > 0 && !numbers) continue;
       // Only the first copy of a command gets its result, so one that may have run is not resent.
       const isLost = kind === "execute" && error?.outcome !== "not-applied";
       // Writes are resent together, so any of them may still apply.
@@ -185,6 +185,10 @@ export class Batch<Call extends BatchedCall> {
 
 function isFinal({ position, error }: CallAnswer): boolean {
   return !error || position !== undefined;
+}
+
+function isReplyFull({ error }: CallAnswer): boolean {
+  return error?.code === "too-large" && Object(error.details).bytesMax === REPLY_BYTES_MAX;
 }
 
 /** The code of an error that is not final. */

@@ -83,7 +83,7 @@ export class ClientConnection {
     const key = kind + (options.waitMs ?? group);
     let sender = this.#senders.get(key);
     // Calls that keep no order share a request only with those of the same tick, so they never queue behind a slow one.
-    const isUnordered = kind === "read" || kind === "query" || kind === "keyed" || Boolean(options.waitMs);
+    const isUnordered = kind === "read" || kind === "query" || Boolean(options.waitMs);
     if (!sender || kind === "take" || (sender.hasStarted && isUnordered)) {
       sender = new CallSender(this, kind);
       this.#senders.set(key, sender);

@@ -7,6 +7,9 @@ import type { ClientEnv } from "./waits.ts";
  */
 export const DEPLOY_FAILURES_MAX = 16;
 
+/** A gateway adds no further results to a reply of this length. */
+export const REPLY_BYTES_MAX = 2 ** 22;
+
 /** An error as a gateway sends it. The client describes a failed attempt in the same way. */
 export interface Failure {
   readonly code: ErrorCode;

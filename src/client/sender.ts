@@ -26,7 +26,7 @@ const TIMED_OUT = noReply("timed out", { mayHaveArrived: true, provesNoEffect: f
 /**
  * - `write`: numbered, and resent unchanged, so it applies once
  * - `execute`: numbered, so it runs at most once, and not resent after a lost reply
- * - `keyed`: an `execute` with an idempotency key, which is not numbered, and is resent in any request
+ * - `keyed`: an `execute` with an idempotency key, which is not numbered, and is resent with the later ones
  * - `read`, `query`, `renew` and `take`: safe to repeat
  */
 export type CallKind = "write" | "execute" | "keyed" | "read" | "query" | "renew" | "take";

@@ -334,7 +334,7 @@ function partsOf(
   const host = new RemoteHost(group);
   const sender = new RemoteSender(host);
   const collections = new RemoteCollections(host, sender, definitions);
-  const machines = new RemoteMachines(host, sender, groups, (name) => collections.has(name));
+  const machines = new RemoteMachines(host, groups, (name) => collections.has(name));
   return { host, sender, collections, machines, pacer: new Pacer(host.env) };
 }
 

@@ -17,6 +17,7 @@ export class RemoteHost {
   /** Where the gateway counts its calls when it replies. Undefined without a node. */
   readonly outcomes: CallOutcomes | undefined;
   readonly stats: RemoteStats;
+  #tickEnd: Promise<void> | undefined;
 
   constructor(handle: CollectionGroup) {
     const internals = internalsOf(handle);
@@ -48,6 +49,20 @@ export class RemoteHost {
     await tryWithin(this.env, { timeoutMs: START_MS }, (signal) =>
       this.member.until(() => !this.isStarting || undefined, { signal }),
     );
+  }
+
+  /**
+   * Each request arrives in its own callback. Waiting for the others that are ready lets their writes share a log
+   * entry, a frame and a sync.
+   */
+  untilTickEnds(): Promise<void> {
+    this.#tickEnd ??= new Promise((resolve) => {
+      this.env.after(0, () => {
+        this.#tickEnd = undefined;
+        resolve();
+      });
+    });
+    return this.#tickEnd;
   }
 
   /**

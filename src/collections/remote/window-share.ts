@@ -12,16 +12,17 @@ export class WindowShare {
   #entries = 0;
   #bytes = 0;
 
+  /** True if half of the share would still be free after one more command of this size. */
+  isHalfFreeAfter(bytes: number): boolean {
+    return this.#fits(1, bytes, SHARE.write / 2);
+  }
+
   /** @throws `overloaded`, without calling `send` */
   async use<T>(
     { entries = 1, bytes, isUrgent = false }: { entries?: number; bytes: number; isUrgent?: boolean },
     send: () => Promise<T>,
   ): Promise<T> {
-    const share = isUrgent ? SHARE.urgent : SHARE.write;
-    if (
-      this.#entries + entries > share * LIMITS.windowEntriesMax ||
-      this.#bytes + bytes > share * LIMITS.windowBytesMax
-    )
+    if (!this.#fits(entries, bytes, isUrgent ? SHARE.urgent : SHARE.write))
       throw overloaded("this gateway has too many writes in flight");
     this.#entries += entries;
     this.#bytes += bytes;
@@ -31,5 +32,11 @@ export class WindowShare {
       this.#entries -= entries;
       this.#bytes -= bytes;
     }
+  }
+
+  #fits(entries: number, bytes: number, share: number): boolean {
+    return (
+      this.#entries + entries <= share * LIMITS.windowEntriesMax && this.#bytes + bytes <= share * LIMITS.windowBytesMax
+    );
   }
 }

@@ -1,6 +1,7 @@
 // A client resends a command that has an idempotency key, and never denies an attempt whose fate it does not know.
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { RemoteMachine } from "../../../src/client/index.ts";
+import { LIMITS } from "../../../src/env/index.ts";
 import { countOf, pay, till } from "../groups/machine/keys-kit.ts";
 import { fromProxy, frozen, type Route, refused, replyLost, type Shop, withClient } from "./setup.ts";
 
@@ -33,6 +34,22 @@ withTill("a keyed command is resent until its answer arrives, and runs once", as
   shop.next.push(replyLost);
   await rejects(pay(remote, "b"), { code: "command-rejected", outcome: "not-applied" });
   equal(await countOf(remote), 1);
+});
+
+withTill("a keyed command does not overtake an earlier one that is resent", async (remote, shop) => {
+  shop.next.push(frozen);
+  deepEqual(await Promise.all([pay(remote, "a"), shop.nodes.sleep(20).then(() => pay(remote, "b"))]), [1, 2]);
+});
+
+withTill("a full reply does not prove that no copy has run a keyed command", async (remote, shop) => {
+  shop.route = refused;
+  shop.next.push(async (deliver, request) => {
+    const reply = JSON.parse(await (await deliver()).text());
+    const details = { bytesMax: LIMITS.remoteReplyBytesMax };
+    reply.answers[1] = { error: { code: "too-large", message: "", outcome: "not-applied", details } };
+    return fromProxy(200, {}, JSON.stringify(reply))(deliver, request);
+  });
+  await Promise.all([pay(remote, "a"), rejects(pay(remote, "b"), UNKNOWN)]);
 });
 
 withTill("an error is `not-applied` if the fate of every attempt is known", async (remote, shop) => {
