@@ -1,61 +1,41 @@
-import type { Env, Timer } from "../../env/index.ts";
+import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { isProofOfEnd } from "../../transport/index.ts";
 import type { LinkClose } from "../../wire/index.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 
-/** A peer that is alive has this long to replace a connection that was reset. */
-const RECONNECT_MS = 1_000;
-/** An observer need not connect again, so its crash is forgotten once its leases have expired in any case. */
-const REMEMBER_MS = 10_000;
-
 /**
- * The peers whose processes have recently crashed. As for a leader, the evidence is a connection that has broken, and
- * silence is none. Where an election asks the other voters, this waits until the peer's address refuses a connection,
- * or until the peer has had time to reconnect.
+ * Reports the peers whose processes have crashed. As for a leader, a broken connection raises the suspicion, and silence
+ * does not. A reset breaks a connection too, so the proof is a dial that fails with `isProofOfEnd`.
  */
 export class CrashedPeers {
-  readonly #after: Env["after"];
-  readonly #onCrash: () => void;
-  readonly #broken = new Map<PeerId, { readonly hasCrashed: boolean; readonly timer: Timer }>();
+  /** Called for each proof. It covers only the processes that have run so far, because the peer may restart. */
+  onCrash: (peer: PeerId) => void = () => {};
+  readonly #onSuspect: () => void;
+  /** The newest last. */
+  readonly #suspects = new Set<PeerId>();
 
-  constructor(after: Env["after"], onCrash: () => void) {
-    this.#after = after;
-    this.#onCrash = onCrash;
+  constructor(onSuspect: () => void) {
+    this.#onSuspect = onSuspect;
   }
 
-  get isEmpty(): boolean {
-    return this.#broken.size === 0;
-  }
-
-  has(peer: PeerId): boolean {
-    return this.#broken.get(peer)?.hasCrashed === true;
+  /** True if the peer's last connection broke. */
+  suspects(peer: PeerId): boolean {
+    return this.#suspects.has(peer);
   }
 
   onConnected({ peer }: MemberConnection): void {
-    this.#forget(peer);
+    this.#suspects.delete(peer);
   }
 
   onDisconnected({ peer }: MemberConnection, { by }: LinkClose): void {
-    if (by === "none") this.#set(peer, false, RECONNECT_MS, () => this.#confirm(peer));
+    if (by !== "none") return;
+    const suspects = this.#suspects.add(peer);
+    if (suspects.size > LIMITS.memberConnectionsMax) suspects.delete(suspects.keys().next().value as PeerId);
+    this.#onSuspect();
   }
 
   onDialFailed(peer: PeerId, error: Error): void {
-    if (this.#broken.get(peer)?.hasCrashed === false && isProofOfEnd(error)) this.#confirm(peer);
-  }
-
-  #confirm(peer: PeerId): void {
-    this.#set(peer, true, REMEMBER_MS, () => this.#forget(peer));
-    this.#onCrash();
-  }
-
-  #set(peer: PeerId, hasCrashed: boolean, forMs: number, then: () => void): void {
-    this.#forget(peer);
-    this.#broken.set(peer, { hasCrashed, timer: this.#after(forMs, then) });
-  }
-
-  #forget(peer: PeerId): void {
-    this.#broken.get(peer)?.timer.cancel();
-    this.#broken.delete(peer);
+    if (this.suspects(peer) && isProofOfEnd(error)) this.onCrash(peer);
   }
 }

@@ -13,7 +13,7 @@ scenario("members of the previous release follow a leader that frees their crash
   const [, victim, survivor] = await openMembers(nodes, [CURRENT, release, release]);
   await holdAndQueue(nodes, victim.db);
   const waitedMs = await waitAfter(nodes, survivor.db, () => nodes.kill(victim.name));
-  ok(waitedMs < 500, `${waitedMs} ms`);
+  ok(waitedMs < 200, `${waitedMs} ms`);
 });
 
 scenario(
