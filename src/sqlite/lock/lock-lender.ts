@@ -1,5 +1,5 @@
 import { atEndOfTurn } from "../../env/index.ts";
-import type { OpenCall } from "../open-calls.ts";
+import { type OpenCall, waitingForGroup } from "../open-calls.ts";
 import type { GroupCommit } from "./group-commit.ts";
 import type { ClaimRequest, LockClaims, WriterClaim } from "./lock-claims.ts";
 import type { LockLine } from "./lock-line.ts";
@@ -65,7 +65,8 @@ export class LockLender {
     const loan = await this.lendForWrite(call, request);
     let isCurrent = false;
     try {
-      isCurrent = loan !== undefined && (await call.wait(line.send({ kind: "renew", id: 0 }))) === undefined;
+      isCurrent =
+        loan !== undefined && (await call.wait(line.send({ kind: "renew", id: 0 }), waitingForGroup)) === undefined;
       return isCurrent ? loan : undefined;
     } finally {
       if (!isCurrent) claims.release(loan);

@@ -61,7 +61,7 @@ export async function sendInParts<T>(
 async function upload({ group, call }: PartSender, command: Uint8Array): Promise<boolean> {
   const execute = async (step: PartStep): Promise<boolean> => {
     try {
-      await group.execute(encodePartStep(command, step) as never, call.requireTimeLeft());
+      await group.execute(encodePartStep(command, step) as never, call.requireTimeLeft(sendingParts));
       return true;
     } catch (cause) {
       if (MosaikError.is(cause, "result-unavailable")) return true;
@@ -69,7 +69,6 @@ async function upload({ group, call }: PartSender, command: Uint8Array): Promise
       throw cause;
     }
   };
-  call.activity = sendingParts;
   if (!(await execute({ kind: "start", offset: command.length }))) return false;
   for (let from = 0; from < command.length; from += IN_FLIGHT_BYTES) {
     const sent: Promise<boolean>[] = [];
