@@ -36,10 +36,10 @@ export function checkOptions<T extends object>(options: T, rules: Rules<T>): T {
     throw badOption("options", `must be an object with any of \`{ ${Object.keys(rules).join(", ")} }\`, got ${got}`);
   }
   for (const [name, value] of Object.entries(options)) {
+    if (!Object.hasOwn(rules, name)) throw badOption(name, `is unknown: use ${Object.keys(rules).join(", ")}`);
     if (value === undefined) continue;
-    if (!rules[name]) throw badOption(name, `is unknown: use ${Object.keys(rules).join(", ")}`);
     if (name === "signal" && !isSignal(value)) throw badOption(name, "must be an AbortSignal");
-    check(name, value, rules[name]);
+    check(name, value, rules[name] as Rule);
   }
   return options;
 }

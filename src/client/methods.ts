@@ -43,7 +43,7 @@ export function localOptions(method: string, input: readonly unknown[]): Record<
     : undefined;
 }
 
-/** An undefined option is not sent, so the gateway could not reject this one. */
+/** A missing entry has no position, and that must not make a write unconditional. */
 export function lacksPosition(options: { readonly ifPosition?: unknown }): boolean {
   return "ifPosition" in options && options.ifPosition === undefined;
 }
@@ -70,7 +70,7 @@ export function encodeWrite(
   given: readonly unknown[],
 ): [text: string, deadline: Deadline] {
   const input = method === "add" ? withGroupsInAfter(given) : given;
-  // An undefined option is not sent, and without its prefix, `clear` would delete everything.
+  // Without its prefix, `clear` would delete everything.
   if (method === "clear" && "prefix" in Object(input[0]) && !(input[0] as { prefix?: string }).prefix)
     throw badOption("prefix", "must not be empty");
   const options = localOptions(method, input);
@@ -78,7 +78,8 @@ export function encodeWrite(
   checkPosition(options);
   const { signal, timeoutMs, lease, ...rest } = options;
   const deadline = checkOptions({ signal, timeoutMs }, { signal: true, timeoutMs: TIMEOUT_MS }) as Deadline;
-  const sent = defined({ ...rest, lease: claimOf(connection, lease) });
+  // The gateway rejects an unknown option, even if it is undefined.
+  const sent = { ...rest, ...defined({ lease: claimOf(connection, lease) }) };
   const last = Object.keys(sent).length > 0 || method === "touch" ? [sent] : [];
   return [encode(name, method, ...input.slice(0, -1), ...last), deadline];
 }

@@ -1,9 +1,21 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { keyvStore } from "../../../src/adapters/index.ts";
-import { DELETE, defineCache, defineCell, defineList, defineLocks, defineMap, defineSet } from "../../../src/index.ts";
+import {
+  DELETE,
+  defineCache,
+  defineCell,
+  defineList,
+  defineLocks,
+  defineMachine,
+  defineMap,
+  defineSet,
+} from "../../../src/index.ts";
 import { localCollections } from "../../../src/testing/index.ts";
-import { Doors, Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things } from "../client/setup.ts";
+import { simulatedGateway } from "../../support/gateway.ts";
+import { scenario } from "../../support/groups/nodes.ts";
+import { openTestedClient } from "../client/built.ts";
+import { Doors, Log, Mode, Owner, Ranks, resultOf, Stock, Tags, Things, token } from "../client/setup.ts";
 import { parity, read } from "./kit.ts";
 
 type Define = (name: string, options: never) => unknown;
@@ -29,15 +41,53 @@ parity("an option that a call does not know is an error, and nothing is written"
     (options) => log.push("line", options),
     (options) => ranks.set(item, options),
     (options) => from.collection(Doors).acquire("front", options),
+    (options) => from.collection(Doors).tryAcquire("front", options),
+    (options) => stock.watch(options),
     (options) => from.transaction((on) => on(stock).set("tea", 1), options),
     (options) => from.transaction((on) => on(stock).set("tea", 1, options)),
   ];
+  const unset: object[] = [{ colour: undefined }, { colour: undefined, timeoutMs: 5_000 }, { constructor: undefined }];
   for (const call of calls)
-    for (const options of [{ ttl: 60 }, { NX: true }, { colour: "red", timeoutMs: undefined }])
+    for (const options of [{ ttl: 60 }, { NX: true }, { colour: "red", timeoutMs: undefined }, ...unset])
       await rejects(async () => call(untyped(options)), { code: "bad-option" }, `${call}`);
   await rejects(log.push("one", untyped("two")), { code: "bad-option" });
   const sizes = await Promise.all([stock.size, tags.size, log.length, ranks.size].map(read));
   deepEqual([sizes, await mode.get()], [[0, 0, 0, 0], undefined]);
+});
+
+parity("a known option may be undefined", async (from) => {
+  const [stock, mode] = [from.collection(Stock), from.collection(Mode)];
+  const unset = { signal: undefined, timeoutMs: undefined, lease: undefined };
+  const options = untyped({ ...unset, ttlMs: undefined, expiresAt: undefined });
+  await stock.set("tea", 1, options);
+  await stock.increment("tea", 1, options);
+  await stock.update("tea", (now = 0) => now + 1, options);
+  await from.transaction((on) => on(stock).increment("tea", 1, options), untyped(unset));
+  await mode.set("on", options);
+  deepEqual([await stock.get("tea"), await mode.get()], [4, "on"]);
+});
+
+scenario("a state machine's calls treat undefined options the same on a member and a client", async (nodes) => {
+  const network = await nodes.start("ada");
+  const group = network.collections.join("shop", { expect: 1 });
+  const machine = defineMachine("bell", {
+    state: () => ({}),
+    commands: { ring: (_, times: number) => times },
+    queries: { size: (_, size: number) => size },
+  });
+  const bell = network.groups.join("bell", { machine, expect: 1 });
+  await Promise.all([group.when.online(), bell.when.online()]);
+  const { fetch, close } = simulatedGateway({ group, collections: [], machines: [bell], token });
+  const env = { ...nodes.world.env("client"), warn: () => {} };
+  const client = openTestedClient(env, "http://127.0.0.1", { token, fetch });
+  for (const from of [bell, client.machine<typeof machine>("bell")]) {
+    const unknown = { code: "bad-option", message: /`colour` is unknown/ };
+    await rejects(from.execute({ ring: 1 }, untyped({ colour: undefined })), unknown);
+    await rejects(from.query({ size: 2 }, untyped({ colour: undefined })), unknown);
+    equal((await from.query({ size: 2 }, { consistency: undefined, timeoutMs: undefined })).result, 2);
+  }
+  await client.close();
+  await close();
 });
 
 parity("the error for an option of Redis names ours", async (from) => {
