@@ -99,16 +99,30 @@ it("opens only once a topic's subscription is confirmed", async () => {
   equal(await first, COMMENT);
 });
 
-it("ends normally for a close, an outage, a `Rejection` or an abort, and fails for any other error", async () => {
+const ENDS = [
+  mosaikError("closed", "an end"),
+  mosaikError("group-offline", "an end"),
+  new DOMException("an end", "AbortError"),
+  new DOMException("an end", "TimeoutError"),
+];
+
+it("ends normally if its source is closed, offline or aborted, and fails for any other error", async () => {
   const textAfter = (reason: unknown): Promise<string> => {
     const { source } = makeSource();
     source.end({ reason });
     return eventStream(source).text();
   };
-  for (const reason of [mosaikError("closed", ""), mosaikError("group-offline", ""), AbortSignal.abort().reason])
-    equal(await textAfter(reason), COMMENT);
-  equal(await textAfter(mosaikError("query-rejected", "")), COMMENT);
+  for (const reason of ENDS) equal(await textAfter(reason), COMMENT);
+  await rejects(textAfter(mosaikError("query-rejected", "")), { code: "query-rejected" });
   await rejects(textAfter(new Error("a bug")), /a bug/);
+});
+
+it("fails for every error of `toData`, even one that would end a source", async () => {
+  for (const reason of ENDS) {
+    const { source } = makeSource();
+    source.push(1);
+    await rejects(eventStream(source, () => Promise.reject(reason)).text(), /an end/);
+  }
 });
 
 it("rejects what is no source, and data that JSON would lose", async () => {
