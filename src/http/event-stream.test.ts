@@ -102,18 +102,18 @@ it("opens only once a topic's subscription is confirmed", async () => {
 const ENDS = [
   mosaikError("closed", "an end"),
   mosaikError("group-offline", "an end"),
+  mosaikError("query-rejected", "an end"),
   new DOMException("an end", "AbortError"),
   new DOMException("an end", "TimeoutError"),
 ];
 
-it("ends normally if its source is closed, offline or aborted, and fails for any other error", async () => {
+it("ends normally if its source is closed, offline, rejected or aborted, and fails for any other error", async () => {
   const textAfter = (reason: unknown): Promise<string> => {
     const { source } = makeSource();
     source.end({ reason });
     return eventStream(source).text();
   };
   for (const reason of ENDS) equal(await textAfter(reason), COMMENT);
-  await rejects(textAfter(mosaikError("query-rejected", "")), { code: "query-rejected" });
   await rejects(textAfter(new Error("a bug")), /a bug/);
 });
 
