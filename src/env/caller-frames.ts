@@ -19,17 +19,38 @@ export function attributeToCaller(error: unknown, signal?: AbortSignal): unknown
   // Rejecting must stay much cheaper than serving, so an overload gets no stack.
   if (!belongsToCall(error, signal) || error.code === "overloaded") return error;
   keepStack(error);
-  const limit = Error.stackTraceLimit;
-  if (!(limit > 0) || typeof error.stack !== "string") return error;
+  if (!(Error.stackTraceLimit > 0) || typeof error.stack !== "string") return error;
   const here: { stack?: unknown } = {};
-  Reflect.set(Error, "stackTraceLimit", Math.max(limit, FRAMES_MIN));
-  Error.captureStackTrace(here, attributeToCaller);
-  Reflect.set(Error, "stackTraceLimit", limit);
+  captureFrames(here, attributeToCaller);
   if (typeof here.stack !== "string") return error;
   const known = new Set(error.stack.split("\n"));
   const frames = here.stack.split("\n").slice(1);
   Reflect.set(error, "stack", [error.stack, ...frames.filter((frame) => !known.has(frame))].join("\n"));
   return error;
+}
+
+/**
+ * Like `attributeToCaller`, for a call to a state machine. Its rejections are ordinary results whose own frames are all
+ * mosaik's, so they get a new stack, which V8 formats only if it is read. Adding frames would format two.
+ */
+export function attributeMachineError(error: unknown, signal?: AbortSignal): unknown {
+  if (!belongsToCall(error, signal)) return error;
+  const { code } = error;
+  if (code !== "command-rejected" && code !== "query-rejected" && code !== "schema-rejected")
+    return attributeToCaller(error, signal);
+  if (Error.stackTraceLimit > 0) captureFrames(error, attributeMachineError);
+  return keepStack(error);
+}
+
+/** Sets the target's `stack` to the frames that have called `callee`. */
+function captureFrames(target: object, callee: typeof attributeToCaller): void {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", Math.max(limit, FRAMES_MIN));
+  try {
+    Error.captureStackTrace(target, callee);
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", limit);
+  }
 }
 
 /** True if the error concerns only the call that is failing with it, which may therefore add to it. */

@@ -1,6 +1,6 @@
 import { allowUnhandled, assertOutsideRepeatableCallback, type Env, MosaikError } from "../../env/index.ts";
 import { commandKeyOf, outcomeOfRepeat } from "../calls/keyed-calls.ts";
-import { type MayStayUnhandled, resultOf } from "../calls/pending-call.ts";
+import { type MayStayUnhandled, resultOf, resultsForCaller } from "../calls/pending-call.ts";
 import { isReasonLost } from "../calls/proposer-errors.ts";
 import type { NotRun } from "../machine/kept-keys.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
@@ -89,7 +89,7 @@ async function sendOrLookUp(
     const outcomes = [outcomeOfRepeat({ first }, position)];
     const answer = {
       position,
-      result: resultOf({ session: 0, number: 0, lastName: "", position, outcomes }, [command]),
+      result: resultsForCaller({ session: 0, number: 0, lastName: "", position, outcomes }, [command])[0],
     };
     lookedUp.add(answer);
     return answer;

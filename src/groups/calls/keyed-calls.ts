@@ -1,13 +1,12 @@
 /** The caller's side of `idempotencyKey`. `machine/kept-keys.ts` has the replica's side. */
 import { createHash } from "node:crypto";
-import { badOption, checkIdempotencyKey, type MosaikError, mosaikError, Rejection } from "../../env/index.ts";
+import { badOption, checkIdempotencyKey, type MosaikError, mosaikError } from "../../env/index.ts";
 import { ByteWriter, decodeMessagePackText } from "../../wire/index.ts";
 import type { KeptKeys, NotRun } from "../machine/kept-keys.ts";
 import { type CommandKey, KEY_ID_LENGTH } from "../machine/key-head.ts";
-import type { CommandOutcome, MachineRuntime } from "../machine/runtime.ts";
+import type { MachineRuntime } from "../machine/runtime.ts";
 import { contentDigest } from "../replica/content-digest.ts";
-
-type FirstOutcome = Exclude<CommandOutcome, { readonly type: "failed" }>;
+import type { CommandAnswer } from "../replica/replica.ts";
 
 /** @throws `bad-option`; as `MachineRuntime.writeCommand` for a command that is not plain data */
 export function commandKeyOf(runtime: MachineRuntime, command: unknown, idempotencyKey: unknown): CommandKey {
@@ -76,7 +75,7 @@ export function isNotRun(outcome: { readonly type: string }): outcome is NotRun 
  *
  * @throws `key-reused`, `result-unavailable`
  */
-export function outcomeOfRepeat(notRun: Pick<NotRun, "first">, position: number): FirstOutcome {
+export function outcomeOfRepeat(notRun: Pick<NotRun, "first">, position: number): CommandAnswer {
   if (notRun.first === null) {
     const text = "this `idempotencyKey` was used for a different command: send the same input, or use a new key";
     throw mosaikError("key-reused", text, { outcome: "not-applied" });
@@ -88,10 +87,10 @@ export function outcomeOfRepeat(notRun: Pick<NotRun, "first">, position: number)
 }
 
 /** Undefined if the key belongs to a different command, or its result was not kept. */
-export function firstOutcomeOf({ first }: Pick<NotRun, "first">): FirstOutcome | undefined {
+export function firstOutcomeOf({ first }: Pick<NotRun, "first">): CommandAnswer | undefined {
   if (first === null) return undefined;
   const kept = decodeMessagePackText(first, 2) as [reason: string | null, value?: unknown];
   const [reason, value] = kept;
-  if (reason !== null) return { type: "rejected", rejection: new Rejection(reason, value) };
+  if (reason !== null) return { type: "rejected", rejection: { reason, data: value } };
   return kept.length > 1 ? { type: "applied", result: value } : undefined;
 }

@@ -1,4 +1,4 @@
-import { attributeToCaller, queueMicrotask } from "../../env/index.ts";
+import { attributeMachineError, queueMicrotask } from "../../env/index.ts";
 
 /**
  * Settles calls a few microtasks late. V8 finds a call's async callers only from a handler that is chained to its
@@ -15,7 +15,7 @@ export class LateOutcomes {
   /** Rejects with an error that has the caller's frames. Resolve the call's promise with the result immediately. */
   fail(cause: unknown, signal: AbortSignal | undefined): Promise<never> {
     return this.#add(() => {
-      throw attributeToCaller(cause, signal);
+      throw attributeMachineError(cause, signal);
     });
   }
 

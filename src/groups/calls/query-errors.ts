@@ -1,4 +1,4 @@
-import { isError, isRejection, type MosaikError, mosaikError } from "../../env/index.ts";
+import { isError, isRejection, type MosaikError, mosaikError, withoutStack } from "../../env/index.ts";
 import { copyOf } from "../machine/plain/plain-copy.ts";
 
 /** The error for the caller of a query that has thrown. A gateway passes it on, so clients get the same one. */
@@ -7,7 +7,8 @@ export function queryErrorOf(thrown: unknown): MosaikError {
     const { reason, data } = thrown;
     // The data may be a part of the state.
     const init = { details: { reason }, hidden: { data: copyOf(data) } };
-    return mosaikError("query-rejected", `the state machine rejected the query: ${reason}`, init);
+    // It gets the caller's frames later.
+    return withoutStack(() => mosaikError("query-rejected", `the state machine rejected the query: ${reason}`, init));
   }
   // A client gets no `cause`, and no member logs it.
   const text = isError(thrown) ? thrown.message : typeof thrown === "string" ? thrown : "no reason was given";

@@ -1,4 +1,4 @@
-import { attributeToCaller, type MosaikError } from "../../env/index.ts";
+import { attributeMachineError, type MosaikError } from "../../env/index.ts";
 import type { EndCall } from "../driver/group-monitor.ts";
 import type { CallOutcomes } from "../stats/call-outcomes.ts";
 import type { CallDeadline } from "./default-timeout.ts";
@@ -77,7 +77,7 @@ export class StrongRead<T> implements ReadWaiter {
   readonly #rethrow = (cause: unknown): never => {
     // The application may not await the read, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
-    throw attributeToCaller(cause, this.#signal);
+    throw attributeMachineError(cause, this.#signal);
   };
 }
 
