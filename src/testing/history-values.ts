@@ -84,9 +84,7 @@ function sortKeys(value: unknown, parents: readonly object[]): unknown {
  */
 export function findDifference(path: string, one: unknown, other: unknown): ValueDifference | undefined {
   if (!isContainer(one) || !isContainer(other) || tagOf(one) !== tagOf(other)) {
-    const areDates = types.isDate(one) && types.isDate(other);
-    const isSame = areDates ? Object.is(one.getTime(), other.getTime()) : isDeepStrictEqual(one, other);
-    return isSame ? undefined : { path, one, other };
+    return isSameValue(one, other) ? undefined : { path, one, other };
   }
   if (types.isSet(one) && types.isSet(other)) return findDifference(`[...${path}]`, [...one], [...other]);
   if (types.isMap(one) && types.isMap(other)) return findInMaps(path, one, other);
@@ -97,6 +95,12 @@ export function findDifference(path: string, one: unknown, other: unknown): Valu
   }
   if (Array.isArray(one) && Array.isArray(other)) return findDifference(`${path}.length`, one.length, other.length);
   return undefined;
+}
+
+function isSameValue(one: unknown, other: unknown): boolean {
+  if (types.isDate(one) && types.isDate(other)) return Object.is(one.getTime(), other.getTime());
+  if (types.isUint8Array(one) && types.isUint8Array(other)) return Buffer.compare(one, other) === 0;
+  return isDeepStrictEqual(one, other);
 }
 
 function findInMaps(

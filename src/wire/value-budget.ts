@@ -122,7 +122,7 @@ export class ValueBudget<Bytes extends Forms> {
    */
   requireForm2(what: string, isOfWhole = false): void {
     if (this.bytes.valueForm === 1) throw new RefusedValue(`${what}, which not all peers can read yet`, isOfWhole);
-    this.bytes.valueFormSeen = 2;
+    if (this.bytes.valueFormSeen === 1) this.bytes.valueFormSeen = 2;
   }
 
   /**

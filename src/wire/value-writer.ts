@@ -27,8 +27,8 @@ let idle: ValueWriter | undefined;
 
 /**
  * Appends plain data as MessagePack (see `messagePack`). It reads each part of the value once, so a getter cannot
- * return one value for the check and another for the output. If the value needs form 2, `writer.valueFormSeen` is 2
- * afterwards.
+ * return one value for the check and another for the output. It raises `writer.valueFormSeen` to the form that it
+ * wrote.
  *
  * @param name - the name of the value in error messages
  * @throws `not-encodable`, with the path and type of the rejected part. The writer is then unchanged
@@ -293,7 +293,10 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   }
 
   #writeByteArray(bytes: Uint8Array): void {
-    if (this.bytes.valueForm === 3 && Buffer.isBuffer(bytes)) this.#writeMarker(EXTENSION.view, BUFFER_VIEW);
+    if (this.bytes.valueForm === 3 && Buffer.isBuffer(bytes)) {
+      this.#writeMarker(EXTENSION.view, BUFFER_VIEW);
+      this.bytes.valueFormSeen = 3;
+    }
     this.#writeBytes(bytes);
   }
 

@@ -8,12 +8,12 @@ import type { Positioned } from "../machine/types.ts";
  * @throws `not-encodable`
  */
 export function liveTextOf(value: unknown, name: "query" | "result"): string {
-  return encodeMessagePackText(value, 2, name);
+  return encodeMessagePackText(value, 3, name);
 }
 
 /** Returns a new copy on each call. */
 export function liveValueOf(text: string): unknown {
-  return decodeMessagePackText(text, 2);
+  return decodeMessagePackText(text, 3);
 }
 
 /** One loop over a live query. It holds only the latest result, and decodes it when the loop asks for it. */

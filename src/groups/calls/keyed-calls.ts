@@ -89,7 +89,7 @@ export function outcomeOfRepeat(notRun: Pick<NotRun, "first">, position: number)
 /** Undefined if the key belongs to a different command, or its result was not kept. */
 export function firstOutcomeOf({ first }: Pick<NotRun, "first">): CommandAnswer | undefined {
   if (first === null) return undefined;
-  const kept = decodeMessagePackText(first, 2) as [reason: string | null, value?: unknown];
+  const kept = decodeMessagePackText(first, 3) as [reason: string | null, value?: unknown];
   const [reason, value] = kept;
   if (reason !== null) return { type: "rejected", rejection: { reason, data: value } };
   return kept.length > 1 ? { type: "applied", result: value } : undefined;

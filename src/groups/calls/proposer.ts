@@ -50,7 +50,9 @@ export interface LeaderConnection extends RouteWindows {
 
 /** The commands of one call to `execute` or one of its variants. */
 export interface Submission extends CallDeadline {
-  readonly batch: CommandBatch;
+  batch: CommandBatch;
+  /** Chooses `batch` when it gets its number. Undefined if the bytes do not depend on the group's agreement. */
+  readonly readableBatch?: (() => CommandBatch) | undefined;
   /** The caller's values, handed back when the call fails. */
   readonly values: readonly unknown[];
   /**
@@ -622,7 +624,9 @@ export class Proposer {
   #batchOf(proposed: Proposed): NumberedBatch {
     const first = proposed.number === 0 ? this.#sent.next : proposed.number;
     if (proposed instanceof CallPack) return proposed.batchOf(first, Math.max(0, this.#sentUpTo + 1 - first));
-    const { count, bytes, start, end } = proposed.call.batch;
+    const { call } = proposed;
+    if (call.readableBatch !== undefined && proposed.number === 0) call.batch = call.readableBatch();
+    const { count, bytes, start, end } = call.batch;
     return { number: first, count, bytes, start, end };
   }
 

@@ -1,5 +1,5 @@
 import { LIMITS } from "../../env/index.ts";
-import { decodeMessagePack, encodeMessagePack } from "../../wire/index.ts";
+import { decodeMessagePack, encodeMessagePack, type ValueForm } from "../../wire/index.ts";
 
 /**
  * An upper estimate of what a frame adds to its message. It also makes empty messages count toward a session's total.
@@ -10,8 +10,8 @@ const FRAME_BYTES = 16;
  * @param name - names the value in errors
  * @throws `not-encodable`; RangeError if it is too large
  */
-export function encodeSyncMessage(value: unknown, name: string): Uint8Array {
-  const { bytes } = encodeMessagePack(value, 2, name);
+export function encodeSyncMessage(value: unknown, name: string, formMax: ValueForm = 2): Uint8Array {
+  const { bytes } = encodeMessagePack(value, formMax, name);
   const max = LIMITS.syncMessageBytesMax;
   if (bytes.length <= max) return bytes;
   throw new RangeError(`a sync ${name} must be at most ${max} bytes, got ${bytes.length}: use more, smaller requests`);
@@ -19,7 +19,7 @@ export function encodeSyncMessage(value: unknown, name: string): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeSyncMessage(data: Uint8Array): unknown {
-  return decodeMessagePack(data, 2);
+  return decodeMessagePack(data, 3);
 }
 
 /** The bytes that a frame counts for. */

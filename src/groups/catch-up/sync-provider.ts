@@ -1,10 +1,11 @@
 import { type Env, kindOf, LIMITS, type Logger, type Scope } from "../../env/index.ts";
 import type { IncarnationId, SnapshotReader } from "../../storage/index.ts";
+import type { ValueForm } from "../../wire/index.ts";
 import type { SyncHandlers } from "../machine/custom-sync-options.ts";
 import type { MachineRuntime } from "../machine/runtime.ts";
 import type { SyncFrame, SyncRefusal } from "../peers/frames.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
-import { headPartLength, PART_PREFIX_BYTES } from "../replica/snapshot-format.ts";
+import { chunkFormOf, headPartLength, PART_PREFIX_BYTES } from "../replica/snapshot-format.ts";
 import { nextTurn } from "../replica/time-slicing.ts";
 import { readSnapshot } from "./load-store.ts";
 import type { SnapshotServer } from "./snapshot-server.ts";
@@ -33,8 +34,14 @@ interface Session {
 }
 
 /** The application's provider for one snapshot. */
+interface Provider {
+  readonly handlers: SyncHandlers;
+  /** The form of the snapshot's values, which the replies must be able to rebuild. */
+  readonly form: ValueForm;
+}
+
 interface RestoredState {
-  readonly handlers: Promise<SyncHandlers>;
+  readonly provider: Promise<Provider>;
   readonly controller: AbortController;
   lastUsedUs: number;
 }
@@ -153,35 +160,36 @@ export class SyncProvider {
   async #runRequestHandler({ reader }: Session, data: Uint8Array): Promise<Uint8Array> {
     const request = decodeSyncMessage(data);
     const [name, input] = Array.isArray(request) ? (request as unknown[]) : [];
-    const handlers = await this.#restoredStateOf(reader).handlers;
+    const { handlers, form } = await this.#restoredStateOf(reader).provider;
     const handler = typeof name === "string" && Object.hasOwn(handlers, name) ? handlers[name] : undefined;
     if (typeof handler !== "function") {
       const hint = String(name) in handlers ? ": inherited methods are not handlers, so return an object literal" : "";
       throw new TypeError(`the provider has no handler named \`${String(name).slice(0, 80)}\`${hint}`);
     }
-    return encodeSyncMessage(await handler.call(handlers, input), "reply");
+    return encodeSyncMessage(await handler.call(handlers, input), "reply", form);
   }
 
   #restoredStateOf(reader: SnapshotReader): RestoredState {
     let state = this.#states.get(reader);
     if (state === undefined) {
       const controller = new AbortController();
-      state = { handlers: this.#restoreSnapshot(reader, controller.signal), controller, lastUsedUs: this.#nowUs() };
+      state = { provider: this.#restoreSnapshot(reader, controller.signal), controller, lastUsedUs: this.#nowUs() };
       this.#states.set(reader, state);
     }
     return state;
   }
 
-  async #restoreSnapshot(reader: SnapshotReader, signal: AbortSignal): Promise<SyncHandlers> {
+  async #restoreSnapshot(reader: SnapshotReader, signal: AbortSignal): Promise<Provider> {
     const { runtime } = this.#options;
-    const { chunks, position, machine } = await readSnapshot(reader, this.#options, signal);
+    const snapshot = await readSnapshot(reader, this.#options, signal);
+    const { chunks, position, machine } = snapshot;
     const { version } = machine;
     if (version < runtime.shapeVersion)
       throw new Error(`the member asked for a state of version ${version}, which this build would migrate`);
     const instance = runtime.create();
     instance.restore?.(chunks, version);
     const handlers = await runtime.sync?.provider(instance.machine, { position, version, signal });
-    if (typeof handlers === "object" && handlers !== null) return handlers;
+    if (typeof handlers === "object" && handlers !== null) return { handlers, form: chunkFormOf(snapshot) };
     throw new TypeError(`\`sync.provider\` must return an object of functions, got ${kindOf(handlers)}`);
   }
 

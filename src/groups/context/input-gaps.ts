@@ -47,7 +47,7 @@ export function gapInBatch(
   read: MachineRuntime["readCommand"],
 ): InputGap | undefined {
   const reader = new ByteReader(bytes);
-  reader.seek(start).valueForm = 2;
+  reader.seek(start).valueForm = 3;
   for (let left = count; left > 0; left--) {
     const gap = gapInCommand(gaps, read(reader, reader.varint()));
     if (gap !== undefined) return gap;

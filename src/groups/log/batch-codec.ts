@@ -15,7 +15,7 @@ export interface CommandBatch {
 
 /** A batch that was encoded on this node. */
 export interface EncodedBatch extends CommandBatch {
-  /** The highest form of its values. The log accepts form 2 only once the group has agreed on it. */
+  /** The highest form of its values. The log accepts a form above 1 only once the group has agreed on it. */
   readonly form: ValueForm;
 }
 

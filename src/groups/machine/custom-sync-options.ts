@@ -7,7 +7,7 @@ import { badOption, checkFields, kindOf } from "../../env/index.ts";
 // biome-ignore lint/suspicious/noExplicitAny: a parameter's type is inferred from the annotation in the application; `unknown` would reject it
 export type SyncHandlers<Name extends PropertyKey = string> = Readonly<Record<Name, (input: any) => unknown>>;
 
-/** A `Buffer` arrives as a `Uint8Array`. */
+/** A `Buffer` can arrive as a `Uint8Array`. */
 type Received<Reply> = Reply extends Uint8Array ? Uint8Array : Reply;
 
 /** The state that a custom sync must reach. */

@@ -165,10 +165,13 @@ function messageOf({ id, digest, untilMs, outcome }: KeptKey): Emitted {
   return { origin: "", position: 0, part: digest, timeMs: untilMs, value: Buffer.from(outcome, "latin1"), options: id };
 }
 
-/** Leaves out a value that is too large or not plain data. The key still keeps the command from running again. */
+/**
+ * Leaves out a value that is too large or not plain data. The key still keeps the command from running again. Every
+ * release that keeps keys reads form 3.
+ */
 function textOf(reason: string | null, value: unknown): string {
   try {
-    const text = encodeMessagePackText([reason, value], 2);
+    const text = encodeMessagePackText([reason, value], 3);
     if (text.length <= LIMITS.keptOutcomeBytesMax) return text;
   } catch {
     // It is not plain data.

@@ -50,6 +50,24 @@ describe("a snapshot's data", () => {
     );
   });
 
+  it("wraps a chunk with a Buffer from log format 3, and has the bytes of 0.13.0 below that", () => {
+    const [buffer, bytes] = [Buffer.from("hi"), Uint8Array.of(104, 105)];
+    const plain = "0502c4026869";
+    const wrapped = "82ad6d6f7361696b2f6f7574626f78c400ad6d6f7361696b2f666f726d2d33c407d4060cc4026869";
+    for (const [format, parts, first] of [
+      [2, `${plain}${plain}020302`, bytes],
+      [3, `2902${wrapped}${plain}020302`, buffer],
+    ] as const) {
+      const agreed = { format, version: 2, commands: [] };
+      const data = Buffer.concat([...encodeSnapshot({ ...facts, agreed }, sessions(), [buffer, bytes])]);
+      deepEqual(data.toString("hex").slice(-parts.length), parts);
+      const decoder = new SnapshotDecoder(new ChunkList());
+      decoder.push(data);
+      const { chunks, outbox } = decoder.end();
+      deepEqual([[...chunks], outbox], [[first, bytes], undefined]);
+    }
+  });
+
   it("is copied out of its input buffers, so that the caller can reuse them", () => {
     const data = encode(["x".repeat(1_000), "y"]);
     const decoder = new SnapshotDecoder(new ChunkList());

@@ -190,7 +190,7 @@ export class FrozenState {
       this.#savedBuffers.set(buffer, old);
     }
     if (!ArrayBuffer.isView(bytes)) return old;
-    // A `Buffer` is stored like any other `Uint8Array`, and its constructor is deprecated.
+    if (Buffer.isBuffer(bytes)) return Buffer.from(old, bytes.byteOffset, bytes.length);
     const View = (types.isUint8Array(bytes) ? Uint8Array : bytes.constructor) as DataViewConstructor;
     return new View(old, bytes.byteOffset, types.isTypedArray(bytes) ? bytes.length : bytes.byteLength);
   }

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { runInNewContext } from "node:vm";
 import { SeededRandom } from "../../../../src/env/index.ts";
 import { StateFreezer } from "../../../../src/groups/machine/plain/frozen-state.ts";
-import { plainChunks } from "../../../../src/groups/machine/plain/plain-chunks.ts";
+import { fromPlainChunks, plainChunks } from "../../../../src/groups/machine/plain/plain-chunks.ts";
 import { contentDigest } from "../../../../src/groups/replica/content-digest.ts";
 import { encodeMessagePack } from "../../../../src/wire/index.ts";
 import { SEEDS } from "../../../support/seeds.ts";
@@ -121,4 +121,12 @@ it("a command that reads too much runs as usual and aborts the freeze, but a que
   deepEqual([[...all.values()].length, frozen.abortReason !== undefined], [all.size, false]);
   deepEqual([freezer.runCommand(() => [...all.values()]).length, frozen.abortReason !== undefined], [all.size, true]);
   throws(() => snapshotOf(frozen.root), /no longer frozen/);
+});
+
+it("a frozen state keeps the class of its bytes", () => {
+  const state = () => ({ all: mapOf(200), buffer: Buffer.from("hi"), bytes: Uint8Array.of(1) });
+  const live = state();
+  const frozen = new StateFreezer().freeze(live);
+  live.buffer.fill(0);
+  deepEqual(fromPlainChunks(plainChunks(frozen.root)), state());
 });

@@ -15,6 +15,8 @@ scenario(
   async (nodes) => {
     const { startAll, deploy, crash } = serviceOf(nodes, 3, 30);
     const random = nodes.world.random.fork("faults");
+    // A new group would otherwise start with a log format that the release lacks.
+    await startAll(bookings(100, [], released.defineMachine));
     await startAll(bookings());
     for (let round = 0; round < 12; round++) {
       const name = random.pick([...NAMES, "observer"]);
