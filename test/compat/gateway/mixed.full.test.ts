@@ -51,7 +51,8 @@ test("clients and gateways of the previous release work with new ones, and each 
         const client = openClient(wrongEnv, "http://127.0.0.1/", { token: TOKEN, fetch });
         for (const _ of [1, 2]) {
           equal((await client.collection(Orders).increment("count")).result, ++counts.orders);
-          equal((await client.machine("counter").execute({ add: 1 } as never)).result, ++counts.counter);
+          const add = async () => (await client.machine("counter").execute({ add: 1 } as never)).result;
+          deepEqual(await Promise.all([add(), add(), add()]), [++counts.counter, ++counts.counter, ++counts.counter]);
         }
         await client.close();
       }
