@@ -23,7 +23,7 @@ interface Wave {
 }
 
 /** Runs the state machine commands of one request, in order, and in waves that share log entries. */
-export class CommandRunner {
+export class CommandWaves {
   readonly #parts: GatewayParts;
   readonly #executeSeq: number | undefined;
   readonly #caller: Caller;
