@@ -12,7 +12,7 @@ import { ChangeFeed } from "./change-feed.ts";
 export type AnyView = Record<string, unknown>;
 
 /** What differs between the calls that a view validates. */
-export type WriteScope = Required<Pick<Access, "peek" | "newJobId">>;
+export type WriteScope = Required<Pick<Access, "peek" | "newJobId" | "isRecorded">>;
 
 /** Options of a member's writes that a remote one cannot have. */
 const LOCAL_OPTIONS = {
@@ -56,6 +56,7 @@ export class Exposed {
       isUpdating: () => this.#isUpdating,
       peek: (name) => this.#scope?.peek(name),
       newJobId: () => this.#scope?.newJobId(),
+      isRecorded: () => this.#scope?.isRecorded() === true,
       write: (request) => {
         this.#request = request();
         return undefined as never;

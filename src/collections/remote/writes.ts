@@ -72,7 +72,7 @@ export class RemoteWrites {
     const preview = (): unknown => {
       const operations: Operation[] = [];
       const peek = this.#peekAfter(operations, caller);
-      const scope = scopeOf(context, peek);
+      const scope = { ...scopeOf(context, peek), isRecorded: () => false };
       for (const write of callsOf(writes)) operations.push(...this.#capture(write, caller, scope).request.operations);
       return exposed.preview(read, peek);
     };
@@ -182,7 +182,11 @@ export function writeStep({ index, isCurrent }: CallContext, step: Omit<WriteSte
 
 function scopeOf({ caller, index }: CallContext, peek: WriteScope["peek"]): WriteScope {
   let jobs = 0;
-  return { peek, newJobId: () => caller.session && jobIdOf(caller.session, callNumberOf(caller, index), jobs++) };
+  return {
+    peek,
+    newJobId: () => caller.session && jobIdOf(caller.session, callNumberOf(caller, index), jobs++),
+    isRecorded: () => caller.seq !== undefined,
+  };
 }
 
 /**

@@ -46,6 +46,21 @@ scenario(
   },
 );
 
+scenario("increments and transactions that the schema rejects share the log entry of their request", async (nodes) => {
+  const { numbered, call, group } = await serveOne(nodes);
+  await group.collection(Stock).set("tea", 20);
+  const sell = (item: string) => ["stock", "increment", item, -1];
+  const round = [sell("milk"), sell("tea"), ["", "transaction", { writes: [COUNT, sell("milk")] }]];
+  const before = group.logEnd.index;
+  deepEqual(
+    await numbered(1, ...Array.from({ length: 20 }, () => round).flat()),
+    Array.from({ length: 20 }, (_, at) => ["schema-rejected", 19 - at, "schema-rejected"]).flat(),
+  );
+  equal(group.logEnd.index - before, 1);
+  equal(await call(...sell("tea")), "schema-rejected");
+  equal(group.logEnd.index - before, 1, "without a session, there is no outcome to record");
+});
+
 scenario("a request has no effect if it is overtaken, too old, or of another history", async (nodes) => {
   const { numbered, results, call } = await serveOne(nodes);
   deepEqual(
