@@ -3,15 +3,17 @@ import math
 import multiprocessing
 import pickle
 import queue
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
-from itertools import islice
+from itertools import count, islice
 from typing import Any
 from unittest.mock import ANY, patch
 
 from support import TOKEN, Response, ServerTest, request, until
 
 from mosaik import DELETE, BigInt, Change, Client, MosaikError, Opaque, Transaction
+from mosaik._turns import Turn
 
 
 class Collections(ServerTest):
@@ -180,6 +182,53 @@ class Collections(ServerTest):
         with ThreadPoolExecutor(6) as pool:
             sales = sum(pool.map(lambda _: self.shop.transaction(sell), range(16)))
         self.assertEqual((sales, self.stock["tea"], self.stock["sold"]), (10, 0, 10))
+
+    @patch("mosaik._turns._TURN_MAX", 60)
+    def test_threads_take_turns_at_an_entry_so_each_runs_at_most_twice(self) -> None:
+        def add(old: int | None) -> int:
+            runs.append(old)
+            if old is None:
+                all_have_read.wait(30)
+            return (old or 0) + 1
+
+        runs: list[int | None] = []
+        all_have_read = threading.Barrier(48)
+        with ThreadPoolExecutor(48) as pool:
+            sums = sorted(pool.map(lambda _: self.stock.update("tea", add), range(48)))
+        self.assertEqual((sums, len(runs)), (list(range(1, 49)), 2 * 48 - 1))
+
+    @patch("mosaik._turns._TURN_MAX", 60)
+    def test_waiting_threads_continue_concurrently_once_an_item_has_sold_out(self) -> None:
+        def sell(transaction: Transaction) -> int:
+            if left := stock["tea"]:
+                transaction.set(stock, "tea", left - 1)
+            elif next(reruns) > 0:
+                are_rerunning.wait(30)
+            return int(left)
+
+        def respond(body: Any) -> Response:
+            if body["calls"][0][1] == "transaction":
+                until(lambda: len(waits.call_args_list) == 4)
+            return proxy.forward(body)
+
+        proxy = self.proxy()
+        proxy.respond = respond
+        shop = self.connect(proxy.url, timeout=40)
+        stock, reruns, are_rerunning = shop.map("stock"), count(), threading.Barrier(3)
+        self.stock["tea"] = 1
+        with patch.object(Turn, "_wait", autospec=True, side_effect=Turn._wait) as waits, ThreadPoolExecutor(5) as pool:
+            self.assertEqual(sum(pool.map(lambda _: shop.transaction(sell), range(5))), 1)
+
+    def test_a_thread_that_is_stuck_in_its_turn_does_not_block_the_others(self) -> None:
+        def stall(old: int | None) -> int:
+            with ThreadPoolExecutor() as pool:
+                if old is None:
+                    pool.submit(self.stock.set, "tea", 1).result()
+                elif old == 1:
+                    pool.submit(self.stock.update, "tea", lambda _: 10).result()
+            return (old or 0) + 1
+
+        self.assertEqual(self.stock.update("tea", stall), 11)
 
     def test_transaction_runs_again_if_it_raised_after_a_stale_read(self) -> None:
         def run(_: Transaction) -> int:

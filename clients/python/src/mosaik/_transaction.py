@@ -2,7 +2,8 @@
 
 import inspect
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from contextlib import closing
 from contextvars import ContextVar
 from typing import Any, Protocol, TypeVar, overload
 
@@ -10,6 +11,7 @@ from ._connection import Answer, Connection
 from ._errors import MosaikError
 from ._locks import Lease
 from ._time import backoff, monotonic, ms
+from ._turns import HeldTurns
 from ._values import Encoded, encode, options
 
 K = TypeVar("K", bound=str | float)
@@ -84,6 +86,12 @@ class Transaction:
         # The copy is safe from later changes to the caller's objects.
         self._writes.append(Encoded(encode([target.name, method, *args, options(**fields)])))
 
+    def _changed_entries(self) -> Collection[str]:
+        """Those that it has both read and written, so that it conflicts with any transaction that does the same."""
+        # A cell has no key, and a map's key follows the method.
+        written = {repr([write.json[0], key]) for write in self._writes for key in (None, write.json[2])}
+        return written.intersection(repr(encode(check[:2])) for check in self._checks)
+
     def _take_writes(self) -> list[Encoded]:
         self._has_ended = True
         return self._writes
@@ -128,24 +136,30 @@ def transact(
     if inspect.iscoroutinefunction(run):
         raise TypeError("a transaction cannot be an `async` function")
     deadline, conflicts = monotonic() + connection.timeout, 0
-    while True:
-        transaction = Transaction(connection)
-        previous = _current.set(transaction)
-        try:
-            result = run(transaction)
-        except Exception as error:
-            # The cause may be reads that were never true at the same time.
-            if isinstance(error, MosaikError) or transaction._commit([]):
-                raise
-        else:
-            if transaction._commit(transaction._take_writes(), lease):
-                if is_update and transaction._accepted is not None:
-                    result = transaction._accepted
-                return result
-        finally:
-            transaction._has_ended = True
-            _current.reset(previous)
-        if monotonic() >= deadline:
-            raise MosaikError("overloaded", "the transaction had conflicts until it timed out: use a lock")
-        conflicts += 1
-        time.sleep(min(backoff(conflicts), 0.1))
+    with closing(HeldTurns(connection.turns, deadline)) as turns:
+        while True:
+            transaction = Transaction(connection)
+            previous = _current.set(transaction)
+            has_waited = False
+            try:
+                result = run(transaction)
+            except Exception as error:
+                # The cause may be reads that were never true at the same time.
+                if isinstance(error, MosaikError) or transaction._commit([]):
+                    raise
+            else:
+                writes = transaction._take_writes()
+                has_waited = turns.take(transaction._changed_entries())
+                if not has_waited and transaction._commit(writes, lease):
+                    turns.close(has_changed=True)
+                    if is_update and transaction._accepted is not None:
+                        result = transaction._accepted
+                    return result
+            finally:
+                transaction._has_ended = True
+                _current.reset(previous)
+            if monotonic() >= deadline:
+                raise MosaikError("overloaded", "the transaction had conflicts until it timed out: use a lock")
+            if not has_waited:
+                conflicts += 1
+                time.sleep(min(backoff(conflicts), 0.1))
