@@ -2,6 +2,7 @@ import { withGroup, withLazyKey } from "../collections/index.ts";
 import type { Options, Wait } from "../env/index.ts";
 import { untagged } from "../typed-json/index.ts";
 import { ClientDefinitions } from "./definitions.ts";
+import type { EntryTurn } from "./entry-turns.ts";
 import type { Gateways } from "./gateways.ts";
 import type { KeyTurns } from "./key-order.ts";
 import { OpenWrites } from "./open-writes.ts";
@@ -35,6 +36,8 @@ export class ClientConnection {
   readonly leases = new WeakMap<object, (use?: { readonly isUpdate: boolean }) => object>();
   /** By collection, the updates in flight and the writes behind them. */
   readonly keyTurns = new Map<string, KeyTurns>();
+  /** The entries that a transaction is about to change. */
+  readonly entryTurns = new Map<string, EntryTurn>();
   /** By lock, the wait of this client's last queued claim. */
   readonly lockWaits = new Map<string, Promise<unknown>>();
   /** The watches that are opening. Each gets the outcome of every write that starts meanwhile. */
