@@ -82,6 +82,4 @@ const TEXTS: Readonly<Record<RemoveRefusal, (who: string, group: string, seconds
   "no-voter": (who, group) =>
     `${who} is no longer a voter of group \`${group}\`: check the voters with \`mosaik status\``,
   "last-voter": (who, group) => `${who} is the last voter of group \`${group}\`: start another node before removing it`,
-  "earlier-version": (_who, group) =>
-    `the leader runs an older version that cannot remove voters: run \`mosaik lead ${group} NODE\` with this node's name, then try again`,
 };

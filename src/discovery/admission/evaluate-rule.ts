@@ -183,7 +183,6 @@ function logWrongResult(validator: TicketValidator, result: unknown, { logger }:
 }
 
 function logWarning(validator: TicketValidator, { clock, logger }: EvaluationContext): void {
-  // Validators for earlier versions may have any other field of this name.
   if (typeof validator.warning !== "function") return;
   if (Math.abs(clock.wallMs() - (warnedMs.get(validator) ?? Number.NEGATIVE_INFINITY)) < WARN_EVERY_MS) return;
   try {
