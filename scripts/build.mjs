@@ -334,7 +334,13 @@ async function writeTypes() {
       // That warning is about the order of execution, which declarations do not have.
       onwarn: (warning, warn) => warning.code === "CYCLIC_CROSS_CHUNK_REEXPORT" || warn(warning),
     });
-    const { output } = await bundle.generate({ entryFileNames: "[name].d.ts", chunkFileNames: "shared-[hash].d.ts" });
+    const { output } = await bundle.generate({
+      entryFileNames: "[name].d.ts",
+      chunkFileNames: "shared-[hash].d.ts",
+      // An application's declarations cannot name a helper type that one file exports to another (TS2742), whereas the compiler expands one that
+      // is private to its file. So these entry points, which share many helpers and need no types of Node, get one file.
+      manualChunks: { library: [libraries.index, libraries.client].map((path) => join(work, `${path}.d.ts`)) },
+    });
     await bundle.close();
     for (const { fileName, code: declared } of output) {
       const code = declared.replace(/^import .*'drizzle-orm\/.*$/gm, "// @ts-ignore: Drizzle is optional\n$&");

@@ -21,7 +21,11 @@ const NOT_EXPORTED = {
   "check a class's list of commands": "CommandName CompleteList OnlyField",
   "select the methods of a collection":
     "Arities KindMethods METHODS MethodName OtherWrite ReadName Reads Table TrackedRead Write WriteName",
-  "are a part of an exported type": "ErrorLabels ExposedCollections Prefix RemotePeerId Watch",
+  "are a part of an exported type":
+    "DefinitionOptions ErrorLabels ExposedCollections MachineMethods Prefix Rejected RemotePeerId ReplicaWhen TicketRule Watch",
+  "are a part of a call's options":
+    "CacheLifetime ClockOption EmitsOptions KeyOptions MachineParts PrefixOption PreviousOptions SnapshotOption SyncedOption TimerOption ValueOptions",
+  "reject an async callback": "NotAsync",
   "stand for a different library's type": "Done DrizzleSchema KnexConfig KnexFactory KnexInstance",
   "belong to a private constructor": "ErrorInit",
 };

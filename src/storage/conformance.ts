@@ -4,7 +4,7 @@ import type { Entry, MemberId } from "../raft/index.ts";
 import { SUCCESSOR_SCENARIOS } from "./conformance-replacement.ts";
 import type { IncarnationId, Storage, StorageFactory } from "./types.ts";
 
-/** Tests one guarantee of `Storage`. Works with any test runner. */
+/** Tests one guarantee of a store. Works with any test runner. */
 export interface StorageScenario {
   readonly name: string;
   /** Rejects with an assertion error if the store violates the guarantee. `factory` must be new for each scenario. */
@@ -382,7 +382,7 @@ const LIVES: readonly StorageScenario[] = [
   },
 ];
 
-/** Scenarios for every guarantee of `StorageFactory` and `Storage`. Pass a new factory to each scenario. */
+/** Scenarios that test your own store. Pass a new result of `logStorage` or `databaseStorage` to each. */
 export const STORAGE_CONFORMANCE: readonly StorageScenario[] = [
   ...LOG,
   ...WHOLE,

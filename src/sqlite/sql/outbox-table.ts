@@ -1,8 +1,8 @@
 /** The table of the outbox, and the statements on it. */
 
 /**
- * The script that creates the outbox's table. `openOutbox` runs it for you, so `migrations` does not need it. Its text
- * never changes, because stored databases have its digest among their migrations.
+ * The script that creates the outbox's table. Its text never changes, because stored databases have its digest among
+ * their migrations, and an application's list may have a copy of it.
  *
  * A row is a message: `queue` is `GROUP/QUEUE`, and `options` is JSON. `value` is a blob in the queue's encoding, or
  * JSON if your own SQL inserts it.

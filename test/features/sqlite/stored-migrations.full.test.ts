@@ -1,13 +1,8 @@
 // A definition continues the migrations that a release has stored. It needs the git history.
 import { deepEqual } from "node:assert/strict";
 import { defineQueue, type Network } from "../../../src/index.ts";
-import {
-  type Database,
-  defineDatabase,
-  OUTBOX_MIGRATION,
-  openDatabase,
-  openOutbox,
-} from "../../../src/sqlite/index.ts";
+import { type Database, defineDatabase, openDatabase, openOutbox } from "../../../src/sqlite/index.ts";
+import { OUTBOX_MIGRATION } from "../../../src/sqlite/sql/outbox-table.ts";
 import { type Build, CURRENT, openDatabase as openWith, releaseOf, releaseWith } from "../../compat/builds/builds.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { column, foreignCopyOf } from "./kit.ts";

@@ -4,16 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { realEnv, silentLogger } from "../../../src/env/index.ts";
+import { defineMachine, Network, type StorageFactory, UniqueId } from "../../../src/index.ts";
+import type { Entry } from "../../../src/raft/index.ts";
 import {
-  defineMachine,
-  type Entry,
   type IncarnationId,
-  Network,
+  memoryStorageFactory,
+  openDataDirectory,
   type Storage,
-  type StorageFactory,
-  UniqueId,
-} from "../../../src/index.ts";
-import { memoryStorageFactory, openDataDirectory } from "../../../src/storage/index.ts";
+} from "../../../src/storage/index.ts";
 import {
   databaseStorage,
   InMemoryLogStore,

@@ -1,9 +1,9 @@
 // One sample of each message that 0.6.0 added or extended.
 import { decodeFrame, encodeFrame } from "../../../src/groups/peers/frames.ts";
-import { OUTBOX_MIGRATION } from "../../../src/sqlite/index.ts";
 import { decodeLockStep, encodeLockStep, type LockStep } from "../../../src/sqlite/lock/lock-steps.ts";
 import { LEASE_MS, LOCKED } from "../../../src/sqlite/lock/writer-lock.ts";
 import { CALLER_BYTES, decodeCommand, encodeCommand, SEED_BYTES } from "../../../src/sqlite/sql/command-format.ts";
+import { OUTBOX_MIGRATION } from "../../../src/sqlite/sql/outbox-table.ts";
 import { decodeSequences, encodeSequences, TOPIC_FRAME } from "../../../src/topics/messages.ts";
 import { status } from "../0.5.0/messages.ts";
 import { byArea, type Constants, exact, framed, growing, mapValues } from "../samples.ts";

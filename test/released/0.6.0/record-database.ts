@@ -1,5 +1,5 @@
 // The commands whose effect is new in version 2. They surround those that were recorded for 0.5.0.
-import { OUTBOX_MIGRATION } from "../../../src/sqlite/index.ts";
+import { OUTBOX_MIGRATION } from "../../../src/sqlite/sql/outbox-table.ts";
 import { type LogWriter, numbers, SCHEMA, SEARCH, TEMPORARY } from "../0.5.0/record-database.ts";
 import { resultsOf } from "../0.5.0/replay.ts";
 

@@ -1,9 +1,10 @@
 import { deepEqual } from "node:assert/strict";
+import { defineDatabase, openDatabase } from "../../../src/sqlite/index.ts";
 import { scenario } from "../../support/groups/nodes.ts";
 import { recording } from "../recordings.ts";
 import { restart, withoutFiles } from "../stored-nodes.ts";
 import type { RecordedNode } from "./record.ts";
-import { joinShipping, openOrders, ordersOf } from "./shop.ts";
+import { joinShipping, ORDERS, openOrders, ordersOf } from "./shop.ts";
 
 const { log, snapshot } = recording<Record<"log" | "snapshot", RecordedNode>>("0.6.0", "stores");
 /** Not the seed of the recorder, because the restarted process would then draw the same session key as the recorded one. */
@@ -27,6 +28,38 @@ for (const [name, recorded] of Object.entries({
       ]);
       deepEqual((await db.query("SELECT * FROM mosaik_outbox")).rows, []);
       deepEqual((await db.query("PRAGMA integrity_check")).rows, [{ integrity_check: "ok" }]);
+    },
+    SEEDS,
+  );
+}
+
+/** The text that the changelog gives to applications that listed `OUTBOX_MIGRATION`. */
+const OUTBOX_SCRIPT = `CREATE TABLE IF NOT EXISTS mosaik_outbox (
+  id INTEGER PRIMARY KEY AUTOINCREMENT,
+  queue TEXT NOT NULL,
+  value TEXT NOT NULL,
+  options TEXT NOT NULL DEFAULT '{}',
+  key TEXT NOT NULL DEFAULT (lower(hex(randomblob(16)))),
+  origin TEXT
+);
+CREATE INDEX IF NOT EXISTS mosaik_outbox_by_queue ON mosaik_outbox (queue, id)`;
+
+for (const [name, applied] of Object.entries({ has: [ORDERS, OUTBOX_SCRIPT], lacks: [ORDERS] })) {
+  scenario(
+    `a database that applied the outbox's script takes a new migration from a list that ${name} it`,
+    async (nodes) => {
+      await nodes.sleep(log.endedMs);
+      const network = await restart(nodes, log);
+      const migrations = [...applied, "CREATE TABLE notes (body TEXT)"];
+      const db = openDatabase(network, defineDatabase("orders", { migrations }), { expect: 1 });
+      deepEqual(await ordersOf(db), log.orders);
+      deepEqual((await db.query("SELECT * FROM notes")).rows, []);
+      deepEqual((await db.query("SELECT max(number) AS last FROM _mosaik_migrations")).rows, [{ last: 3 }]);
+      const shipped = await joinShipping(nodes, network, db).ship();
+      deepEqual(
+        shipped.map(({ id }) => id),
+        ["coffee", "milk"],
+      );
     },
     SEEDS,
   );

@@ -3,9 +3,10 @@ import { readSpec, writeSpec } from "../../../src/collections/state/queue/field-
 import { encodeDigestRecord, lastDigestRecordIn } from "../../../src/groups/log/digest-record.ts";
 import { tagOf } from "../../../src/groups/machine/listed-commands.ts";
 import { decodeFrame, encodeFrame } from "../../../src/groups/peers/frames.ts";
-import { type IncarnationId, UniqueId } from "../../../src/index.ts";
+import { UniqueId } from "../../../src/index.ts";
 import { decodeQuestion, encodeQuestion, TOPIC } from "../../../src/inspection/frames.ts";
 import { ENTRY_NOOP } from "../../../src/raft/index.ts";
+import type { IncarnationId } from "../../../src/storage/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
 import { request } from "../0.7.0/messages.ts";
 import { byArea, type Constants, exact, framed, growing } from "../samples.ts";

@@ -2,8 +2,8 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Env, type MosaikError, realEnv } from "../../../../src/env/index.ts";
-import { Network, type Storage, type StorageFactory } from "../../../../src/index.ts";
-import { memoryStorageFactory, SimDisk } from "../../../../src/storage/index.ts";
+import { Network } from "../../../../src/index.ts";
+import { memoryStorageFactory, SimDisk, type Storage, type StorageFactory } from "../../../../src/storage/index.ts";
 import { Counter, type Counters, type Nodes, scenario } from "../../../support/groups/nodes.ts";
 
 /** Makes a storage as a program would write it: another object, with errors that are not the library's. */
@@ -226,13 +226,13 @@ describe("options of a custom store", () => {
     await using network = await Network.create("options", { identity, logger: false });
     const join = (storage: unknown) => (): unknown =>
       network.groups.join("a", { expect: 1, storage: storage as StorageFactory });
-    throws(join({}), isOption("storage", /without `open`/));
+    throws(join({}), isOption("storage", /the result of `logStorage` or `databaseStorage`, got an object/));
     throws(join(null), isOption("storage", /got null/));
     throws(
       join(() => durable),
       isOption("storage", /call it/),
     );
-    throws(join({ open: never }), isOption("storage", /`isDurable`/));
+    throws(join({ open: never }), isOption("storage", /got an object/));
   });
 
   it("another factory for an open group is a conflict, the same one is not", async () => {

@@ -1,4 +1,5 @@
-import { defineMachine, type EmitsOptions, emit, type Group, Rejection } from "../../../../src/index.ts";
+import type { EmitsOptions } from "../../../../src/groups/index.ts";
+import { defineMachine, emit, type Group, Rejection } from "../../../../src/index.ts";
 import type { Nodes } from "../../../support/groups/nodes.ts";
 import { Mails, serviceOf } from "../outbox-kit.ts";
 

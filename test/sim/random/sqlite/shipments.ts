@@ -1,5 +1,5 @@
 import { defineQueue } from "../../../../src/index.ts";
-import { type JobOutbox, OUTBOX_MIGRATION, openOutbox } from "../../../../src/sqlite/index.ts";
+import { type JobOutbox, openOutbox } from "../../../../src/sqlite/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import type { Home } from "./members.ts";
 
@@ -7,7 +7,7 @@ import type { Home } from "./members.ts";
 const Receipts = defineQueue<number>("receipts", { keepDoneMs: 0 });
 
 /** Each transfer writes a message, whichever call makes it. */
-export const SHIPMENTS_MIGRATION = `${OUTBOX_MIGRATION};
+export const SHIPMENTS_MIGRATION = `
   CREATE TRIGGER ship AFTER INSERT ON transfers BEGIN
     INSERT INTO mosaik_outbox (queue, value) VALUES ('jobs/receipts', new.id);
   END`;
