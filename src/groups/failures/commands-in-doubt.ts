@@ -67,7 +67,7 @@ export class CommandsInDoubt {
     for (const batch of batches) {
       if (ordinal < first + batch.count) {
         try {
-          const command = readCommands(batch, this.#context.runtime.readCommand, 2)[ordinal - first];
+          const command = readCommands(batch, this.#context.runtime.readCommand, 3)[ordinal - first];
           return command && { index, ordinal, timeMs, name: command.name, input: command.input };
         } catch {
           return undefined;

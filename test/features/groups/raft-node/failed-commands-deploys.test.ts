@@ -104,3 +104,15 @@ for (const size of [1, 3]) {
     },
   );
 }
+
+scenario("a command in doubt is reported if its input is a Buffer", async (nodes) => {
+  const disks = [new SimDisk("ada", nodes.world.random.fork("ada"))];
+  const [group] = (await deploy(nodes, disks, false)) as [List];
+  await group.execute({ add: Buffer.from("last") as never });
+  nodes.kill("ada");
+
+  await deploy(nodes, disks, true);
+  await expectProblem(nodes, "ada", "command-in-doubt", /command `add` threw after a crash/);
+  const [report] = nodes.network("ada").inspect().groups as { commandsInDoubt: { input: unknown }[] }[];
+  deepEqual(report?.commandsInDoubt[0]?.input, Buffer.from("last"));
+});
