@@ -94,8 +94,9 @@ export function oneLine(text: string): string {
 export function jsonText(value: unknown): string {
   let hasMinusZero = false;
   const stringify = (minusZero: string): string =>
-    JSON.stringify(value, (_key, inner: unknown) => {
-      if (!Object.is(inner, -0)) return asJson(inner);
+    JSON.stringify(value, function (this: Record<string, unknown>, key, inner: unknown) {
+      // `inner` has been through `toJSON`, which a `Buffer` has.
+      if (!Object.is(inner, -0)) return asJson(ArrayBuffer.isView(this[key]) ? this[key] : inner);
       hasMinusZero = true;
       return minusZero;
     }) ?? "null";

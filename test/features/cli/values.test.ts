@@ -28,6 +28,15 @@ describe("a value", () => {
     equal(jsonText([Number.POSITIVE_INFINITY, Number.NaN, -0, "zero0"]), '["Infinity","NaN",-0,"zero0"]');
   });
 
+  it("prints a Buffer as base64, like any other bytes", () => {
+    const bytes = Buffer.from("hi");
+    equal(jsonText(bytes), '"aGk="');
+    equal(
+      jsonText({ bytes, all: new Set([bytes]), at: new Date(0) }),
+      jsonText({ bytes: "aGk=", all: ["aGk="], at: new Date(0) }),
+    );
+  });
+
   it("is read back as it was printed with --typed", () => {
     const value = [
       ...[5n, "5", 2 ** 63, -0, Number.NaN, undefined, null, new Date(5), Uint8Array.of(1), Float32Array.of(1.5)],
