@@ -5,7 +5,7 @@ import { codePoint } from "../../test/support/code-point.ts";
 import fc from "../../test/support/property.ts";
 import { MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
-import { encodeMessagePack, encodeMessagePackText, messagePack } from "./codec.ts";
+import { decodeMessagePack, encodeMessagePack, encodeMessagePackText, messagePack } from "./codec.ts";
 import { FORM_1 } from "./messagepack-tokens.ts";
 import { readNamed } from "./value-reader.ts";
 
@@ -306,6 +306,16 @@ describe("messagePack", () => {
       },
     };
     deepStrictEqual(decode(encode([nosy, "after"])), [{ field: 4 }, "after"]);
+  });
+
+  it("gives each Buffer its own memory, which is on the heap if it is short", () => {
+    const hashes = Array.from({ length: 10_000 }, (_, at) => Buffer.alloc(32, at));
+    const { bytes } = encodeMessagePack(hashes, 3);
+    const before = process.memoryUsage().arrayBuffers;
+    const decoded = decodeMessagePack(bytes, 3) as Buffer[];
+    ok(process.memoryUsage().arrayBuffers - before < 32_000);
+    deepStrictEqual(decoded, hashes);
+    equal(decoded[0]?.buffer.byteLength, 32);
   });
 });
 

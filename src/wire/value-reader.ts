@@ -287,8 +287,12 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   #readBuffer(): Buffer {
-    const bytes = this.#readBytes(this.#readLength(BYTES, this.bytes.u8()));
-    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    const bytes = this.bytes.fixed(this.#readLength(BYTES, this.bytes.u8()));
+    this.countMemory(MEMORY.bytes + bytes.length);
+    // `Buffer.from` would share Node's pool, or move a short array off the heap, which takes more time and memory.
+    const buffer = Buffer.alloc(bytes.length);
+    buffer.set(bytes);
+    return buffer;
   }
 
   #readView(kind: number): View {
