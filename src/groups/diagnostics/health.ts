@@ -8,6 +8,7 @@ import type { NoLeaderReason } from "../calls/proposer-errors.ts";
 import type { MemberContext, MemberOptions } from "../context/member-context.ts";
 import type { LostMembers } from "../formation/lost-members.ts";
 import { peerOf } from "../log/member-id.ts";
+import type { Support } from "../log/version-agreement.ts";
 import type { MemberConnection } from "../peers/member-connection.ts";
 import type { MemberView } from "../raft-node/member-view.ts";
 import type { MachineFailure } from "../replica/replica.ts";
@@ -71,8 +72,8 @@ export class Health {
   readonly #delayedVersion: DelayedVersion;
   readonly #zoneMajority: ZoneMajority;
   #leader: PeerId | undefined;
-  /** The group's state machine version when this member was last online. */
-  #version: number | undefined;
+  /** The group's agreement when this member was last online. */
+  #agreed: Support | undefined;
 
   constructor(options: HealthOptions, eventLoop: Pick<EventLoopWatch, "blocks">) {
     this.#options = options;
@@ -285,9 +286,15 @@ export class Health {
 
   #logVersionSwitch(): void {
     const { logger, group, member } = this.#options;
-    const [previous, version] = [this.#version, member.raftNode?.replica.agreed?.version];
-    this.#version = version;
-    if (previous === undefined || version === undefined || version <= previous) return;
+    const [before, agreed] = [this.#agreed, member.raftNode?.replica.agreed];
+    this.#agreed = agreed;
+    if (before === undefined || agreed === undefined) return;
+    const [previous, { format, version }] = [before.version, agreed];
+    if (format > before.format) {
+      const text = `group \`${group}\` switched to log format ${format}, so mosaik can no longer be rolled back`;
+      logger.info({ group, format }, text);
+    }
+    if (version <= previous) return;
     const switched = `group \`${group}\` switched from version ${previous} to version ${version} of its state machine`;
     logger.info({ group, previous, version }, `${switched}, so it can no longer be rolled back`);
   }

@@ -28,11 +28,12 @@ export class MemberVersions {
 
   /**
    * @param settleMs - a level is settled after no peer has lacked it for this long
-   * @param versionDelayMs - the same, but only for the state machine's version
+   * @param versionDelayMs - the same for the state machine's version. A format waits at least as long, because it would
+   * end the time for a rollback too
    */
   constructor(nowUs: () => number, settleMs = SETTLE_MS, versionDelayMs = settleMs) {
     this.#nowUs = nowUs;
-    this.#settleMs = { format: settleMs, version: versionDelayMs };
+    this.#settleMs = { format: Math.max(settleMs, versionDelayMs), version: versionDelayMs };
     this.#sinceUs = nowUs();
   }
 

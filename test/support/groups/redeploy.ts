@@ -16,7 +16,7 @@ export function deployer(nodes: Nodes, expect: number): Deploy {
     const disk = disks.get(name) ?? new SimDisk(name, nodes.world.random.fork(name));
     disks.set(name, disk);
     const network = await nodes.start(name, { ...options, disk });
-    return network.groups.join("shop", { ...role, machine, tuning: { snapshotEveryEntries: 20 } });
+    return network.groups.join("shop", { ...role, machine, tuning: { snapshotEveryEntries: 20, ...role.tuning } });
   };
 }
 

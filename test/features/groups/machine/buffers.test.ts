@@ -122,6 +122,18 @@ scenario(
   },
 );
 
+scenario("the format waits for a longer `versionDelayMs`, and its switch is logged", async (nodes) => {
+  const deploy = deployer(nodes, 1);
+  const role = { expect: 1, tuning: { versionDelayMs: 10 * SETTLE_MS } };
+  await (await deploy("ada", Shop, { code: FORMAT_2 })).execute({ make: "made" });
+  await deploy("ada", Shop, { code, role });
+  await nodes.sleep(9 * SETTLE_MS);
+  equal(formatIn(nodes, "ada"), 2);
+  await nodes.sleep(120_000);
+  equal(formatIn(nodes, "ada"), 3);
+  deepEqual(nodesThatLogged(nodes, /switched to log format 3, so mosaik can no longer be rolled back/), ["ada"]);
+});
+
 scenario("a command that waits for the group loses its markers, but none of its bytes", async (nodes) => {
   const deploy = deployer(nodes, 2);
   const bytes = Buffer.from("hi");
