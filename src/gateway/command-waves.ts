@@ -108,7 +108,7 @@ export class CommandWaves {
       if (stop !== undefined && isQueued) wave.withdrawal?.abort(stop);
       answer = this.#answerOf(step, error);
     }
-    const bytes = this.#reply.setCommand(step.index, answer, this.#isRepeatable(step));
+    const bytes = this.#reply.set(step.index, answer);
     wave.expectedBytes -= expectedBytes;
     if (isQueued) machine.recordAnswerBytes(step, bytes);
   }
@@ -123,15 +123,11 @@ export class CommandWaves {
     return idempotencyKey !== undefined && isKept ? { position: machine.group.position, error } : { error };
   }
 
-  /** Any copy of the request may run this command. */
-  #isRepeatable({ idempotencyKey }: CommandStep): boolean {
-    return idempotencyKey !== undefined && this.#executeSeq === undefined;
-  }
-
   /** @returns the error for the later keyed commands, if the client will resend this one */
   #stopIfResent(step: CommandStep, error: unknown): MosaikError | undefined {
     const sent = forClient(error);
-    if (!this.#isRepeatable(step) || !MosaikError.is(sent, "group-offline", "outcome-unknown", "overloaded")) return;
+    const isRepeatable = step.idempotencyKey !== undefined && this.#executeSeq === undefined;
+    if (!isRepeatable || !MosaikError.is(sent, "group-offline", "outcome-unknown", "overloaded")) return;
     this.#stopped ??= new Map();
     // A client reports the last failure when it gives up, so they keep the cause if it fits a command that did not run.
     const stop =

@@ -30,28 +30,18 @@ export class ReplyBuilder {
   /**
    * Sets an answer of a call that may have had an effect. Only a numbered request can ask for it again, so no other is
    * ever left out.
+   *
+   * @returns its length
    */
-  set(index: number, answer: RemoteAnswer, text = answerText(answer)): void {
+  set(index: number, answer: RemoteAnswer): number {
     if ("error" in answer) (this.errors ??= new Map()).set(index, answer.error);
+    let text = answerText(answer);
     if (!this.#open.tryHold(text.length)) {
       if (this.#isNumbered && text.length > MESSAGE_LENGTH_MAX) text = answerText({ error: noRoomForAnswer() });
       this.#open.hold(text.length);
     }
     this.#answers[index] = text;
     this.#bytes += text.length;
-  }
-
-  /**
-   * Sets the answer of a state machine's command. If commands that ran at the same time have filled the reply, a long
-   * answer loses its result.
-   *
-   * @param isKeyed - a repeat can get the result
-   * @returns the length of the whole answer
-   */
-  setCommand(index: number, answer: RemoteAnswer, isKeyed: boolean): number {
-    const text = answerText(answer);
-    const fits = this.hasRoomAfter(0) || text.length <= MESSAGE_LENGTH_MAX;
-    this.set(index, answer, fits ? text : answerText(withoutResult(answer, isKeyed)));
     return text.length;
   }
 
@@ -110,23 +100,6 @@ function noRoomForAnswer(): MosaikError {
       outcome: "unknown",
     },
   );
-}
-
-function withoutResult(answer: RemoteAnswer, isKeyed: boolean): RemoteAnswer {
-  if ("error" in answer && !MosaikError.is(answer.error, "command-rejected")) return answer;
-  const cause = `the results before it have filled the reply's ${LIMITS.remoteReplyBytesMax} bytes`;
-  if (isKeyed) {
-    const text = `the answer was left out, because ${cause}: send the command again with the same \`idempotencyKey\``;
-    return { error: mosaikError("outcome-unknown", text, { outcome: "unknown" }) };
-  }
-  if ("error" in answer) {
-    const { message, outcome, details } = answer.error as MosaikError<"command-rejected">;
-    const init = { outcome, details: { reason: shortened(details.reason) } };
-    return { ...answer, error: mosaikError("command-rejected", message.replace(" (command-rejected)", ""), init) };
-  }
-  const { position } = answer;
-  const text = `the command was applied, but ${cause}: send fewer commands with large results at a time`;
-  return { position, error: mosaikError("result-unavailable", text, { outcome: "applied", details: { position } }) };
 }
 
 function replyTooLarge(): MosaikError {

@@ -123,25 +123,16 @@ scenario("commands whose results would not fit into the reply do not run", async
   equal((await ids()).length, 5);
 });
 
-scenario("a reply keeps its limit if results are suddenly large", async (nodes) => {
+scenario("commands in flight keep results that are suddenly large, and no later wave starts", async (nodes) => {
   const { post, results, ids } = await serveJournal(nodes);
   await results({ calls: [execute({ print: 2 }), execute({ complain: 2 })] });
-  const large = times(6, () => execute({ print: MB }));
-  const calls = [...large, execute({ complain: MB }), keyed({ print: 9_000 }, "a"), push(1)];
-  const answers = await post({ calls });
+  const large = [...times(6, () => execute({ print: MB })), execute({ complain: MB }), keyed({ print: MB }, "a")];
+  const answers = await post({ calls: [...large, ...times(300, () => push(1))] });
   deepEqual(
-    answers.map(({ result, error }) => lengthOf(result) ?? [error.code, error.outcome, error.details.reason]),
-    [
-      ...times(5, () => MB),
-      ["result-unavailable", "applied", undefined],
-      ["command-rejected", "not-applied", "no"],
-      ["outcome-unknown", "unknown", undefined],
-      9,
-    ],
+    answers.map(({ result, error }) => lengthOf(result ?? error.details.data) ?? error.code),
+    [...times(8, () => MB), ...times(248, (at) => at + 9), ...times(52, () => "too-large")],
   );
-  ok(JSON.stringify(answers).length < LIMITS.remoteReplyBytesMax + MB);
-  deepEqual((await results({ calls: [keyed({ print: 9_000 }, "a")] })).map(lengthOf), [9_000]);
-  equal((await ids()).length, 9);
+  equal((await ids()).length, 256);
 });
 
 scenario("large requests leave room for other clients and for the member", async (nodes) => {
