@@ -18,8 +18,8 @@ interface Wave {
   readonly withdrawal: AbortController | undefined;
   /** The expected length of the answers that are still to come. */
   expectedBytes: number;
-  /** The member has queued all of its commands, so one more would apply after them. */
-  isQueued: boolean;
+  /** The member has queued or rejected all of its commands, so one more cannot overtake any. */
+  isOpen: boolean;
 }
 
 /** Runs the state machine commands of one request, in order, and in waves that share log entries. */
@@ -61,15 +61,15 @@ export class CommandWaves {
         }
         if (host.stats.openRequests > 1) await host.untilTickEnds();
         const withdrawal = steps.length > 1 ? new AbortController() : undefined;
-        wave = { machine: step.machine, answers: [], withdrawal, expectedBytes: 0, isQueued: true };
+        wave = { machine: step.machine, answers: [], withdrawal, expectedBytes: 0, isOpen: true };
       }
       wave.answers.push(this.#execute(wave, step));
     }
     if (wave !== undefined) await Promise.all(wave.answers);
   }
 
-  #mayJoin({ machine, answers, expectedBytes, isQueued }: Wave, step: CommandStep): boolean {
-    if (!isQueued || machine !== step.machine || answers.length >= WAVE_COMMANDS_MAX) return false;
+  #mayJoin({ machine, answers, expectedBytes, isOpen }: Wave, step: CommandStep): boolean {
+    if (!isOpen || machine !== step.machine || answers.length >= WAVE_COMMANDS_MAX) return false;
     return !this.#stopped?.has(machine) && this.#reply.hasRoomAfter(expectedBytes) && machine.hasSpareRoomFor(step);
   }
 
@@ -97,8 +97,8 @@ export class CommandWaves {
     const executed = machine.execute(step, this.#caller, wave.withdrawal?.signal);
     // Otherwise the member has rejected it, or the application's wrapper around the group has delayed it.
     const isQueued = machine.queuedCount > queuedCount;
-    const expectedBytes = machine.expectedAnswerBytes(step);
-    wave.isQueued = isQueued;
+    const expectedBytes = isQueued ? machine.expectedAnswerBytes(step) : 0;
+    wave.isOpen = isQueued || !machine.isWrapped;
     wave.expectedBytes += expectedBytes;
     let answer: RemoteAnswer;
     try {

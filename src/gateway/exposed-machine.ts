@@ -13,8 +13,11 @@ import {
   tagOf,
 } from "../groups/index.ts";
 
-/** Commands overlap only while the member's own calls keep at least a quarter of its window. */
-const PENDING_MAX = (3 * LIMITS.windowEntriesMax) / 4;
+/**
+ * Commands overlap only while this share of the member's window is free for its own calls. It is larger than a command,
+ * so none joins a wave behind one that was rejected as `overloaded`.
+ */
+const FREE_SHARE = 1 / 4;
 /** One long answer slows its command down for only a few thousand calls. */
 const ANSWER_DECAY = 255 / 256;
 
@@ -52,6 +55,11 @@ export class ExposedMachine {
     return this.#member?.stats.outcomes;
   }
 
+  /** The application has put a wrapper around the group, which may delay a command. */
+  get isWrapped(): boolean {
+    return this.#calls === this.group;
+  }
+
   /** The commands in the member's queue, which it applies in order. */
   get queuedCount(): number {
     return this.#member?.proposer.pending ?? 0;
@@ -68,8 +76,10 @@ export class ExposedMachine {
 
   /** True if a request may add this command to those that it has in flight, and still leave room for other callers. */
   hasSpareRoomFor({ bytes }: CommandStep): boolean {
-    const isMemberBusy = this.queuedCount >= PENDING_MAX || this.#member?.proposer.isBacklogged === true;
-    return !isMemberBusy && this.#window.isHalfFreeAfter(bytes);
+    const proposer = this.#member?.proposer;
+    if (proposer === undefined || proposer.isBacklogged || !this.#window.isHalfFreeAfter(bytes)) return false;
+    const hasFreeEntries = proposer.pending < (1 - FREE_SHARE) * LIMITS.windowEntriesMax;
+    return hasFreeEntries && proposer.hasRoomFor([], FREE_SHARE * LIMITS.windowBytesMax);
   }
 
   /** A command that has not run yet may fill a whole reply. */

@@ -135,6 +135,21 @@ scenario("commands in flight keep results that are suddenly large, and no later 
   equal((await ids()).length, 256);
 });
 
+scenario("commands that the member rejects delay no others", async (nodes) => {
+  const { results } = await serveJournal(nodes);
+  const oneMs = await msOf(nodes, results({ calls: [push(0)] }));
+  const isValid = (at: number) => at % 5 !== 0;
+  for (const call of [execute, keyed]) {
+    const answers = results({ calls: times(200, (at) => call(isValid(at) ? { push: 1 } : "unknown", `${at}`)) });
+    const ms = await msOf(nodes, answers);
+    ok(ms < 2 * oneMs, `they took ${ms / oneMs} rounds`);
+    deepEqual(
+      (await answers).map((answer: unknown) => Number.isInteger(answer) || answer),
+      times(200, (at) => isValid(at) || "bad-option"),
+    );
+  }
+});
+
 scenario("large requests leave room for other clients and for the member", async (nodes) => {
   const { results, journal, isolate } = await serveJournal(nodes);
   isolate();
