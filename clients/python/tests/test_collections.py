@@ -4,7 +4,9 @@ import multiprocessing
 import pickle
 import queue
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from datetime import datetime, timezone
 from itertools import count, islice
 from typing import Any
@@ -13,7 +15,7 @@ from unittest.mock import ANY, patch
 from support import TOKEN, Response, ServerTest, request, until
 
 from mosaik import DELETE, BigInt, Change, Client, MosaikError, Opaque, Transaction
-from mosaik._turns import Turn
+from mosaik._turns import HeldTurns, Turn
 
 
 class Collections(ServerTest):
@@ -183,7 +185,7 @@ class Collections(ServerTest):
             sales = sum(pool.map(lambda _: self.shop.transaction(sell), range(16)))
         self.assertEqual((sales, self.stock["tea"], self.stock["sold"]), (10, 0, 10))
 
-    @patch("mosaik._turns._TURN_MAX", 60)
+    @patch.multiple("mosaik._turns", _TURN_MAX=60, _CALLBACK_MAX=60)
     def test_threads_take_turns_at_an_entry_so_each_runs_at_most_twice(self) -> None:
         def add(old: int | None) -> int:
             runs.append(old)
@@ -197,7 +199,7 @@ class Collections(ServerTest):
             sums = sorted(pool.map(lambda _: self.stock.update("tea", add), range(48)))
         self.assertEqual((sums, len(runs)), (list(range(1, 49)), 2 * 48 - 1))
 
-    @patch("mosaik._turns._TURN_MAX", 60)
+    @patch.multiple("mosaik._turns", _TURN_MAX=60, _CALLBACK_MAX=60)
     def test_waiting_threads_continue_concurrently_once_an_item_has_sold_out(self) -> None:
         def sell(transaction: Transaction) -> int:
             if left := stock["tea"]:
@@ -220,15 +222,36 @@ class Collections(ServerTest):
             self.assertEqual(sum(pool.map(lambda _: shop.transaction(sell), range(5))), 1)
 
     def test_a_thread_that_is_stuck_in_its_turn_does_not_block_the_others(self) -> None:
-        def stall(old: int | None) -> int:
-            with ThreadPoolExecutor() as pool:
-                if old is None:
+        with closing(HeldTurns(self.shop._connection.turns, math.inf)) as stuck:
+            stuck.take([repr(["stock", "tea"])], 0)
+            with patch.object(Turn, "_wait", autospec=True, side_effect=Turn._wait) as waits:
+                self.assertEqual((self.stock.update("tea", lambda _: 1), waits.call_count), (1, 1))
+
+    def test_a_thread_has_no_turn_while_its_slow_function_runs(self) -> None:
+        def slow(old: int | None) -> int:
+            turns.append(len(self.shop._connection.turns))
+            time.sleep(0.1)
+            if old is None:
+                with ThreadPoolExecutor() as pool:
                     pool.submit(self.stock.set, "tea", 1).result()
-                elif old == 1:
-                    pool.submit(self.stock.update, "tea", lambda _: 10).result()
             return (old or 0) + 1
 
-        self.assertEqual(self.stock.update("tea", stall), 11)
+        turns: list[int] = []
+        self.assertEqual((self.stock.update("tea", slow), turns), (2, [0, 0]))
+
+    def test_a_thread_that_waits_at_one_entry_has_no_turn_at_its_others(self) -> None:
+        turns = self.shop._connection.turns
+        first, both = HeldTurns(turns, math.inf), HeldTurns(turns, math.inf)
+        first.take(["total"], 0)
+
+        def wait(turn: Turn, deadline: float) -> bool:
+            is_free.append(not any(one._lock.locked() for one in turns.values() if one is not turn))
+            return False
+
+        is_free: list[bool] = []
+        with patch.object(Turn, "_wait", wait):
+            both.take(["item", "total"], 0)
+        self.assertEqual(is_free, [True])
 
     def test_transaction_runs_again_if_it_raised_after_a_stale_read(self) -> None:
         def run(_: Transaction) -> int:

@@ -54,6 +54,7 @@ class Transaction:
         self._writes: list[Encoded] = []
         self._has_ended = False
         self._accepted: Any = None
+        self._read_time = 0.0
 
     @overload
     def set(self, map: _Map[K, V], key: K, value: V, /, *, ttl: float | None = None) -> None: ...
@@ -119,11 +120,13 @@ def check_no_transaction(message: str) -> None:
 
 def read_entry(connection: Connection, name: str, *key: Any) -> Answer:
     """Reads an entry of a map, or without a key of a cell, and adds it to the checks of the current transaction."""
+    started_at = monotonic()
     answer = connection.send([name, "entry", *key])
     transaction = _current.get()
     if transaction and not transaction._has_ended and transaction._connection is connection:
         if any(write.json[0] == name and write.json[2 : 2 + len(key)] == encode(key) for write in transaction._writes):
             raise MosaikError("bad-option", "a transaction cannot read an entry that it has written: read it first")
+        transaction._read_time += monotonic() - started_at
         transaction._history = transaction._history or answer.history
         transaction._checks.append([name, key[0] if key else None, answer.result["position"] if answer.result else 0])
     return answer
@@ -140,7 +143,7 @@ def transact(
         while True:
             transaction = Transaction(connection)
             previous = _current.set(transaction)
-            has_waited = False
+            has_waited, started_at = False, monotonic()
             try:
                 result = run(transaction)
             except Exception as error:
@@ -149,9 +152,10 @@ def transact(
                     raise
             else:
                 writes = transaction._take_writes()
-                has_waited = turns.take(transaction._changed_entries())
+                callback_time = monotonic() - started_at - transaction._read_time
+                has_waited = turns.take(transaction._changed_entries(), callback_time)
                 if not has_waited and transaction._commit(writes, lease):
-                    turns.close(has_changed=True)
+                    turns.close(passes_on=True)
                     if is_update and transaction._accepted is not None:
                         result = transaction._accepted
                     return result
@@ -161,5 +165,6 @@ def transact(
             if monotonic() >= deadline:
                 raise MosaikError("overloaded", "the transaction had conflicts until it timed out: use a lock")
             if not has_waited:
+                turns.close(passes_on=True)
                 conflicts += 1
                 time.sleep(min(backoff(conflicts), 0.1))

@@ -9,6 +9,8 @@ from ._time import monotonic
 
 # A thread that has had its turn for this long no longer delays the others.
 _TURN_MAX = 1
+# A slower function takes no turns, because all others would have to wait for it.
+_CALLBACK_MAX = 0.05
 
 
 class Turn:
@@ -17,21 +19,25 @@ class Turn:
     def __init__(self) -> None:
         self._lock, self._taken_at, self._dismissals = threading.Lock(), monotonic(), 0
 
-    def acquire(self, deadline: float) -> tuple[bool, bool]:
-        """Returns whether this thread has the turn, and whether it has waited for another one's to end."""
+    def try_acquire(self) -> bool:
+        if is_held := self._lock.acquire(blocking=False):
+            self._taken_at = monotonic()
+        return is_held
+
+    def wait(self, deadline: float) -> tuple[bool, bool]:
+        """Returns whether this thread has the turn, and whether another one's has ended."""
         dismissals = self._dismissals
-        has_waited = not self._lock.acquire(blocking=False)
-        if has_waited and not self._wait(deadline):
+        if not self._wait(deadline):
             return False, False
         self._taken_at = monotonic()
         if dismissals == self._dismissals:
-            return True, has_waited
+            return True, True
         self._lock.release()
-        return False, has_waited
+        return False, True
 
-    def release(self, *, has_changed: bool) -> None:
-        """If the entry is unchanged, as when an item has sold out, all waiting threads continue concurrently."""
-        if not has_changed:
+    def release(self, *, passes_on: bool) -> None:
+        """Without `passes_on`, as when an item has sold out, all waiting threads continue concurrently."""
+        if not passes_on:
             self._dismissals += 1
         self._lock.release()
 
@@ -49,20 +55,25 @@ class HeldTurns:
         self._turns, self._deadline = turns, deadline
         self._held: dict[str, Turn] = {}
 
-    def take(self, entries: Collection[str]) -> bool:
-        """Returns whether it has waited for another thread, which has probably changed one of the entries."""
-        for entry in self._held.keys() - entries:
-            self._held.pop(entry).release(has_changed=False)
-        has_waited = False
-        for entry in sorted(set(entries) - self._held.keys()):
+    def take(self, entries: Collection[str], callback_time: float) -> bool:
+        """Returns whether it has waited for another thread's change. A transaction that has a turn never waits."""
+        wanted = set(entries if callback_time <= _CALLBACK_MAX else ())
+        for entry in self._held.keys() - wanted:
+            self._held.pop(entry).release(passes_on=False)
+        if self._held:
+            return False
+        for entry in sorted(wanted):
             # A forked child must not use the locks of its parent's threads.
             turn = self._turns.setdefault((os.getpid(), entry), Turn())
-            is_held, has_waited_here = turn.acquire(self._deadline)
-            if is_held:
-                self._held[entry] = turn
-            has_waited |= has_waited_here
-        return has_waited
+            if not turn.try_acquire():
+                self.close(passes_on=True)
+                is_held, has_waited = turn.wait(self._deadline)
+                if is_held:
+                    self._held[entry] = turn
+                return has_waited
+            self._held[entry] = turn
+        return False
 
-    def close(self, *, has_changed: bool = False) -> None:
+    def close(self, *, passes_on: bool = False) -> None:
         while self._held:
-            self._held.popitem()[1].release(has_changed=has_changed)
+            self._held.popitem()[1].release(passes_on=passes_on)
