@@ -5,6 +5,8 @@ import { nowMs, within } from "./waits.ts";
 
 /** A transaction that has had its turn for this long no longer delays the others. In workerd, it may have stopped. */
 const TURN_MS_MAX = 1_000;
+/** A slower callback takes no turns, because all others would have to wait for it. */
+const CALLBACK_MS_MAX = 50;
 
 /** An entry at which a transaction has the turn. */
 export interface EntryTurn {
@@ -27,31 +29,34 @@ export class HeldTurns {
   }
 
   /**
-   * Takes the turns at these entries, and gives up any others.
+   * Takes the turns at these entries. If another transaction has one of them, waits for only that one. A transaction
+   * that has a turn never waits.
    *
+   * @param callbackMs - how long the callback took, apart from its reads
    * @returns whether it has waited for another transaction, which has probably changed one of the entries
    */
-  async take(entries: ReadonlySet<string>): Promise<boolean> {
+  async take(entries: readonly string[], callbackMs: number): Promise<boolean> {
     const { env, entryTurns } = this.#connection;
-    for (const entry of this.#held.keys()) if (!entries.has(entry)) this.#release(entry, false);
-    let hasWaited = false;
-    for (const entry of [...entries].sort()) {
-      if (this.#held.has(entry)) continue;
+    const wanted = callbackMs > CALLBACK_MS_MAX ? [] : entries;
+    for (const entry of this.#held.keys()) if (!wanted.includes(entry)) this.#release(entry, false);
+    if (this.#held.size > 0) return false;
+    for (const entry of wanted) {
       const turn = entryTurns.get(entry);
-      if (turn && turn.endMs > nowMs(env)) {
-        await this.#waitFor(entry, turn);
-        hasWaited = true;
-      } else {
-        const own: EntryTurn = { endMs: nowMs(env) + TURN_MS_MAX, waiting: new Set() };
-        entryTurns.set(entry, own);
-        this.#held.set(entry, own);
-      }
+      if (!turn || turn.endMs <= nowMs(env)) continue;
+      await this.#waitFor(entry, turn);
+      return true;
     }
-    return hasWaited;
+    for (const entry of wanted) {
+      const own: EntryTurn = { endMs: nowMs(env) + TURN_MS_MAX, waiting: new Set() };
+      entryTurns.set(entry, own);
+      this.#held.set(entry, own);
+    }
+    return false;
   }
 
-  releaseAll(hasChanged: boolean): void {
-    for (const entry of this.#held.keys()) this.#release(entry, hasChanged);
+  /** @param passesOn - if not, as when an item has sold out, all waiting transactions continue concurrently */
+  releaseAll(passesOn: boolean): void {
+    for (const entry of this.#held.keys()) this.#release(entry, passesOn);
   }
 
   async #waitFor(entry: string, turn: EntryTurn): Promise<void> {
@@ -71,13 +76,12 @@ export class HeldTurns {
     turn.waiting.delete(wake);
   }
 
-  /** If the entry is unchanged, as when an item has sold out, all waiting transactions continue concurrently. */
-  #release(entry: string, hasChanged: boolean): void {
+  #release(entry: string, passesOn: boolean): void {
     const { env, entryTurns } = this.#connection;
     const turn = this.#held.get(entry) as EntryTurn;
     this.#held.delete(entry);
     const [next] = turn.waiting;
-    if (next && hasChanged) {
+    if (next && passesOn) {
       turn.endMs = nowMs(env) + TURN_MS_MAX;
       return next(true);
     }
