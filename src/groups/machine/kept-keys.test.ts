@@ -49,7 +49,7 @@ test("the keys in a snapshot have the bytes of 0.14.0", () => {
   const stored = restored([Buffer.from(STORED.keys, "hex")]);
   deepEqual(firstOutcomeOf(stored.outcomeFor(KEY, 86_400_999) as NotRun), applied({ number: 7 }));
   const refusal = firstOutcomeOf(stored.outcomeFor(keyOf("no", 1), 0) as NotRun);
-  deepEqual(refusal, { type: "rejected", rejection: new Rejection("sold-out", [2]) });
+  deepEqual(refusal, { type: "rejected", rejection: { reason: "sold-out", data: [2] } });
   equal(stored.outcomeFor(KEY, 86_401_000), undefined);
 });
 
@@ -87,5 +87,5 @@ test("a value that is not plain data is left out, but a rejection keeps its reas
   );
   keys.keep(keyOf("b", 10), { type: "rejected", rejection: new Rejection("no", () => {}) }, 0);
   const outcomes = ["a", "b"].map((id) => firstOutcomeOf(keys.outcomeFor(keyOf(id, 1), 0) as NotRun));
-  deepEqual(outcomes, [undefined, { type: "rejected", rejection: new Rejection("no") }]);
+  deepEqual(outcomes, [undefined, { type: "rejected", rejection: { reason: "no", data: undefined } }]);
 });
