@@ -77,7 +77,8 @@ export function makeClientRules(name: string, kind: Kind, options: SchemaOptions
         const output = parseWithSchema(schema, value, what);
         const sent = toSend(schema, value, output, () => need("schema:set"));
         const result = withoutStripped(schema, value, output);
-        return [new Prepared(withKeptFields(sent, value, before)), withKeptFields(result, value, before)];
+        const keep = (stripped: unknown): unknown => withKeptFields(schema, stripped, value, () => copyOf(before));
+        return [new Prepared(keep(sent)), keep(result)];
       };
     },
   };

@@ -1,7 +1,7 @@
 // During a deploy, `update` can read a field that only a newer schema knows. Storing the schema's output would erase it.
 import { isDeepStrictEqual } from "node:util";
 import { MosaikError, mosaikError } from "../env/index.ts";
-import { encodeMessagePackText } from "../wire/index.ts";
+import { encodeMessagePackText, type Schema, tryValidate } from "../wire/index.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -9,15 +9,30 @@ const NAME_LENGTH_MAX = 64;
 const ERASED = "the schema strips the stored field";
 
 /**
- * Adds to a schema's output the stored fields that it has stripped, and that `given` has unchanged. Copies only what
- * changes.
+ * Adds to a schema's output the fields that `given` has unchanged, and that the schema strips from the stored value too.
+ * It knows any other field, such as that of a union's previous variant. Copies only what changes.
  *
- * @throws `schema-rejected` for a stripped field in an array, because its items cannot be matched with the stored ones
+ * @param readStored - returns a new copy each time, because a schema may change its input
+ * @throws `schema-rejected` for such a field in an array, because its items cannot be matched with the stored ones
  */
-export function withKeptFields<T>(output: T, given: unknown, stored: unknown): T {
+export function withKeptFields<T>(
+  schema: Schema<unknown> | undefined,
+  output: T,
+  given: unknown,
+  readStored: () => unknown,
+): T {
+  let checked: ReturnType<typeof tryValidate> | undefined;
+  return keepFields(output, given, readStored(), () => {
+    checked ??= tryValidate(schema, readStored());
+    return checked.ok ? checked.value : undefined;
+  });
+}
+
+/** @param known - the schema's output for `stored`, if it accepts that. Only a stripped field needs it */
+function keepFields<T>(output: T, given: unknown, stored: unknown, known: () => unknown): T {
   if (output === given || !isObject(output) || !isObject(given) || !isObject(stored)) return output;
   if (!isRecord(output)) {
-    const name = findErasedField([output], [given], [stored]);
+    const name = findErasedField([output], [given], [stored], () => [known()]);
     if (name === undefined) return output;
     const message = `${ERASED} \`${name.slice(0, NAME_LENGTH_MAX)}\` inside an array, where \`update\` cannot keep it: add it to the schema, or remove it in the callback`;
     throw mosaikError("schema-rejected", message, {
@@ -30,9 +45,10 @@ export function withKeptFields<T>(output: T, given: unknown, stored: unknown): T
   for (const name of Object.keys(given)) {
     if (!Object.hasOwn(stored, name)) continue;
     if (Object.hasOwn(output, name)) {
-      const kept = withKeptFields(output[name], given[name], stored[name]);
+      const kept = keepFields(output[name], given[name], stored[name], () => Object(known())[name]);
       if (!Object.is(kept, output[name])) changed.push([name, kept]);
-    } else if (isUnchanged(given[name], stored[name])) changed.push([name, stored[name]]);
+    } else if (isUnchanged(given[name], stored[name]) && !Object.hasOwn(Object(known()), name))
+      changed.push([name, stored[name]]);
   }
   return changed.length === 0 ? output : { ...output, ...Object.fromEntries(changed) };
 }
@@ -50,6 +66,7 @@ function findErasedField(
   outputs: readonly unknown[],
   given: readonly unknown[],
   stored: readonly unknown[],
+  known: () => readonly unknown[],
 ): string | undefined {
   if (outputs.every((output, at) => output === given[at])) return undefined;
   const records = outputs.filter(isRecord).length;
@@ -59,7 +76,9 @@ function findErasedField(
   for (const [name, parts] of partsByName(given)) {
     const [kept = [], before] = [outputParts.get(name), storedParts.get(name)];
     if (before === undefined || (name !== undefined && records === 0)) continue;
-    const found = name !== undefined && kept.length < parts.length ? name : findErasedField(kept, parts, before);
+    const knownParts = (): readonly unknown[] => partsByName(known()).get(name) ?? [];
+    const isErased = name !== undefined && kept.length < parts.length && knownParts().length < before.length;
+    const found = isErased ? name : findErasedField(kept, parts, before, knownParts);
     if (found !== undefined) return found;
   }
   return undefined;

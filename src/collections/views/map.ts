@@ -151,8 +151,8 @@ export interface ReplicatedMap<Key, Value, In = Value> extends ReadonlyMap<Key, 
   /**
    * Atomically replaces the value with what `next` returns, and `DELETE` deletes the key. `next` runs again after a
    * conflict, so it must have no side effects. Callers are queued, so none starves. The result is the new value. The
-   * entry keeps its lifetime unless `options` sets a new one. It also keeps a stored field that the schema strips, if
-   * `next` returns it unchanged.
+   * entry keeps its lifetime unless `options` sets a new one. It also keeps a field that the schema strips from the
+   * stored value too, if `next` returns it unchanged.
    *
    * @example
    * const { result: left } = await stock.update("tea", (count = 0) => Math.max(0, count - 1));

@@ -16,12 +16,21 @@ const Admin = defineCell("admin", { schema: User });
 const Strict = defineMap("strict", { schema: User.strict() });
 const Scores = z.array(z.object({ points: z.number(), note: z.string().optional() }));
 const Board = defineCell("board", { schema: Scores.transform((all) => all.toSorted((a, b) => a.points - b.points)) });
-const PLAIN = [defineMap("users"), defineCell("admin"), defineMap("strict"), defineCell("board")];
+const Payment = z.discriminatedUnion("state", [
+  z.object({ state: z.literal("held"), card: z.string() }),
+  z.object({ state: z.literal("paid") }),
+]);
+const Bill = defineCell("bill", { schema: z.object({ last: Payment, all: z.array(Payment) }) });
+const PLAIN = [defineMap("users"), defineCell("admin"), defineMap("strict"), defineCell("board"), defineCell("bill")];
 const rename = (user: User | undefined): User => ({ ...user, name: "bob" });
 
 for (const side of ["the caller's", "the gateway's"]) {
   const scenario = (title: string, play: Parameters<typeof parity>[1]): void =>
-    parity(`${title}, with ${side} schema`, play, side === "the caller's" ? PLAIN : [Users, Admin, Strict, Board]);
+    parity(
+      `${title}, with ${side} schema`,
+      play,
+      side === "the caller's" ? PLAIN : [Users, Admin, Strict, Board, Bill],
+    );
   /** A client that passes only the name leaves the schema to its gateway. */
   const chosen = <T extends { readonly name: string }>(definition: T, subject: string): T =>
     (subject === "client" && side === "the gateway's" ? definition.name : definition) as T;
@@ -48,6 +57,20 @@ for (const side of ["the caller's", "the gateway's"]) {
     await board.set([{ points: 2, note: "record" }]);
     await board.update((all = []) => [...all, { points: 1 }]);
     deepEqual(group.collection(Board).get(), [{ points: 1 }, { points: 2, note: "record" }]);
+  });
+
+  scenario("`update` drops a field that the schema knows in the stored value", async (from, { group, subject }) => {
+    const [bill, stored] = [from.collection(chosen(Bill, subject)), group.collection(defineCell("bill"))];
+    const held = { state: "held", card: "4242" };
+    const pay = (payment?: object) => ({ ...payment, state: "paid" as const });
+    const payAll = () => bill.update((now) => ({ last: pay(now?.last), all: now?.all.map(pay) ?? [] }));
+    await stored.set({ last: held, all: [held, pay()] });
+    deepEqual([await resultOf(payAll()), stored.get()], Array(2).fill({ last: pay(), all: [pay(), pay()] }));
+    await stored.set({ last: { ...held, note: "gift" }, all: [] });
+    await payAll();
+    deepEqual(stored.get(), { last: { state: "paid", note: "gift" }, all: [] });
+    await stored.set({ last: held, all: [{ ...held, note: "gift" }] });
+    await rejects(payAll(), { code: "schema-rejected", message: /stored field `note` inside an array/ });
   });
 
   scenario("`update` fails if it cannot keep a stored field", async (from, { group, subject }) => {
