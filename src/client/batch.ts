@@ -133,12 +133,18 @@ export class Batch<Call extends BatchedCall> {
       return reply.mayRetry || OUTAGE_CODES.includes(code) || (code === "overloaded" && hasEffects);
     };
     const failure = answers.find(mayRetry)?.error;
+    let isSplit = false;
     for (const [index, answer] of answers.entries()) {
       const { error, position } = answer;
       const call = this.calls[index] as Call;
       if (kind !== "execute" && kind !== "keyed" && kind !== "query") session.observe(reply.history, position);
       // The results before this one have filled the reply. A different copy may have had room.
       if (index > 0 && !numbers && isReplyFull(answer)) continue;
+      // The group has recorded that these did not run. They can move to the next request without changing the order.
+      if (index > 0 && kind === "write" && answers.slice(index).every(isReplyFull)) {
+        isSplit = true;
+        break;
+      }
       if (kind === "keyed" && (provesNoEffect(answer) || KEYED_REFUSAL_CODES.includes(attemptCodeOf(answer))))
         call.keyedArrivals--;
       // Only the first copy of a command gets its result, so one that may have run is not resent.
@@ -156,6 +162,7 @@ export class Batch<Call extends BatchedCall> {
     }
     if (kind === "renew" && hasFinal) session.reviewClaims();
     this.isOver = !failure;
+    if (isSplit && !failure) this.discard();
     return failure;
   }
 

@@ -408,3 +408,28 @@ withClient(
     deepEqual(await log.values(), ["once"]);
   },
 );
+
+withClient(
+  "removals that find their reply full are sent again, unless a later write has applied",
+  async (client, shop) => {
+    const log = client.collection(Log);
+    const fill = () => Promise.all(times(12, (at) => shop.group.collection(Log).push(String(at).padEnd(500_000))));
+    const shift = () =>
+      log.shift().then(
+        ({ result }) => Number(result),
+        ({ code }) => code,
+      );
+    await fill();
+    shop.next.push(replyLost);
+    deepEqual(
+      await Promise.all(times(12, shift)),
+      times(12, (at) => at),
+    );
+    await fill();
+    const [items] = await Promise.all([Promise.all(times(12, shift)), log.push("later")]);
+    deepEqual(
+      items,
+      times(12, (at) => (at < 8 ? at : "too-large")),
+    );
+  },
+);
