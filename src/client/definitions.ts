@@ -36,9 +36,9 @@ export class ClientDefinitions {
 
   /** The value of `NEEDS_HEADER` for a request. It is empty if the request needs nothing. */
   needsOf(body: string): string {
-    const needs = new URLSearchParams();
-    for (const [name, options] of this.#needs)
-      if (body.includes(`[${JSON.stringify(name)},`)) for (const option of options) needs.append(name, option);
-    return `${needs}`;
+    return [...this.#needs]
+      .filter(([name]) => body.includes(`[${JSON.stringify(name)},`))
+      .flatMap(([name, options]) => [...options].map((option) => `${encodeURIComponent(name)}=${option}`))
+      .join("&");
   }
 }
