@@ -147,7 +147,8 @@ async function options() {
   const repeats = values.repeats === undefined ? (isQuick ? 1 : REPEATS) : countOf("--repeats", values.repeats);
   const starts = countOf("--starts", values.starts);
   const host = { dist: values.dist, profileFolder: values.profile };
-  const otherBuild = values.against === undefined ? undefined : await otherBuildOf(values.against, bench);
+  const otherBuild =
+    values.against === undefined ? undefined : await otherBuildOf(values.against, bench, values.profile);
   const leftOut = new Set<string>();
   const leaveOut = (what: string): void => void leftOut.add(what);
   const plan: Plan = { repeats, isQuick, only: values.case?.split(","), layouts, peers, otherBuild, leaveOut };
@@ -161,14 +162,14 @@ function countOf(option: string, text: string): number {
 }
 
 /** @param against - the version of a release, a checkout that was built, an unpacked package, or its `dist` */
-async function otherBuildOf(against: string, { takesBuild }: Bench): Promise<OtherBuild> {
+async function otherBuildOf(against: string, { takesBuild }: Bench, profileFolder?: string): Promise<OtherBuild> {
   if (takesBuild !== true) throw new MissingPeer("this benchmark cannot be compared with another build");
   const isRelease = releases().has(against);
   const folder = isRelease ? await buildOf(against) : against;
   const dist = [join(folder, "dist"), folder].find((path) => existsSync(join(path, "index.js")));
   if (dist === undefined) throw new MissingPeer(`${resolve(folder)} contains no build: run \`npm run build\` there`);
   const name = isRelease ? `mosaik ${against}` : `the build in ${folder}`;
-  return { name, hosts: new Hosts({ dist: resolve(dist), profileFolder: undefined }) };
+  return { name, hosts: new Hosts({ dist: resolve(dist), profileFolder }) };
 }
 
 /** Also prints the error. */
