@@ -31,6 +31,7 @@ const input = fc.oneof(
   fc.anything({
     ...{ maxDepth: 3, maxKeys: 3, stringUnit: codePoint, withBigInt: true, withDate: true, withMap: true },
     ...{ withSet: true, withSparseArray: true, withTypedArray: true, withNullPrototype: true },
+    key: fc.string({ unit: codePoint }).filter((key) => key !== "__proto__"),
   }),
 );
 const notPlain = fc.constantFrom(
