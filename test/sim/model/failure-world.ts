@@ -256,6 +256,7 @@ export class FailureWorld {
         return [...member.connections.values()];
       },
       get: (of: unknown) => [...member.connections.values()].find((connection) => connection.peer === of),
+      ofMember: (of: MemberId) => [...member.connections.values()].find((connection) => connection.member === of),
       connectToSource: ignore,
     };
     const context = {
