@@ -50,7 +50,10 @@ export async function startShop(nodes: Nodes, { optionsOf, groupSecret }: ShopOp
 
 /** Makes a call every `everyMs` until the time is over, without waiting for the previous one. */
 export async function keepCalling(nodes: Nodes, forMs: number, call: () => Promise<unknown>, everyMs = 1_000) {
-  for (const endMs = nodes.nowMs() + forMs; nodes.nowMs() < endMs; await nodes.sleep(everyMs)) call().catch(() => {});
+  for (let left = forMs / everyMs; left > 0; left--) {
+    call().catch(() => {});
+    await nodes.sleep(everyMs);
+  }
 }
 
 /** Blocks the event loop of each leader of `orders` in turn, until it is replaced. */
