@@ -26,7 +26,7 @@ const NOT_EXPORTED = {
   "are a part of a call's options":
     "CacheLifetime ClockOption EmitsOptions KeyOptions MachineParts PrefixOption PreviousOptions SnapshotOption SyncedOption TimerOption ValueOptions",
   "reject an async callback": "NotAsync",
-  "stand for a different library's type": "Done DrizzleSchema KnexConfig KnexFactory KnexInstance",
+  "stand for a different library's type": "Done DrizzleBase DrizzleSchema KnexConfig KnexFactory KnexInstance",
   "belong to a private constructor": "ErrorInit",
 };
 
