@@ -23,6 +23,8 @@ export async function openBoard(queue: Mails, options: BullBoardOptions<unknown>
   const queues = [bullBoardAdapter(BaseAdapter, queue, options)];
   createBullBoard({ queues, serverAdapter, options: { validateResponses: true } });
   const server = express().use(serverAdapter.getRouter()).listen(0, "127.0.0.1");
+  // A test may block the event loop for longer than the default, which would close a connection as it is reused.
+  server.keepAliveTimeout = 0;
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
