@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { manifestName } from "../../../../src/backup/series/names.ts";
 import { run } from "../../../compat/package/run.ts";
 import type { Cut } from "./cuts.ts";
 import { type Acknowledged, type Recording, STORES } from "./record.ts";
@@ -59,7 +60,7 @@ export class Inspector {
     if (last === undefined) return [];
     const [folder, dataDir] = [join(files, "backups"), join(files, "restored")];
     const paths = pathsIn(folder);
-    const lost = stored.filter(({ point }) => !paths.some((path) => path.startsWith(point)));
+    const lost = stored.filter(({ point }) => !paths.includes(manifestName(point)));
     if (lost.length > 0) return [`lost ${lost.length} stored backups`];
     const hash = createHash("sha256").update(last.point);
     for (const path of paths.map((one) => join(folder, one)))
