@@ -1,6 +1,6 @@
 import type { ProblemCode } from "../../../src/env/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
-import type { Simulation } from "../../../src/sim/simulation.ts";
+import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { RunViolation } from "./index.ts";
 import { NEVER_WHEN_HEALTHY, SYMPTOMS } from "./never-when-healthy.ts";
 
@@ -44,13 +44,16 @@ function isExcused(code: ProblemCode, { faults, nodes }: Simulation): boolean {
 /**
  * Fails the run if a node logs a problem whose cause the run has not injected. Crashes, pauses and partitions excuse none of `NEVER_WHEN_HEALTHY`.
  *
- * @param expected - the problems that this run causes on purpose
+ * @param expected - the problems that this run causes on purpose, on all nodes or on the given one
  */
-export function forbidFalseProblems(simulation: Simulation, expected: readonly ProblemCode[] = []): void {
+export function forbidFalseProblems(
+  simulation: Simulation,
+  expected: readonly ProblemCode[] | ((node: SimulatedNode) => readonly ProblemCode[]) = [],
+): void {
   const { onLog } = simulation;
   simulation.onLog = (node, text, code) => {
     onLog(node, text, code);
-    if (code === undefined || expected.includes(code)) return;
+    if (code === undefined || (typeof expected === "function" ? expected(node) : expected).includes(code)) return;
     if (!NEVER_WHEN_HEALTHY.includes(code) && (!SYMPTOMS.includes(code) || isExcused(code, simulation))) return;
     if (code === "clock-jumped" && node.machine.wallJumps > 0) return;
     simulation.world.fail(new RunViolation("no-false-problem", `${node.name} reports \`${code}\`: ${text}`));

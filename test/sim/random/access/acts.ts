@@ -28,6 +28,13 @@ async function updateEach(stage: AccessStage, members: readonly Member[], change
   }
 }
 
+function lockOut({ spared, lockedOut }: AccessStage, members: readonly Member[]): void {
+  for (const { peerId } of members) {
+    spared.delete(peerId);
+    lockedOut.add(peerId);
+  }
+}
+
 function guestOf({ members }: OperatorScene): Member {
   return members.find(({ name }) => name === GUEST) as Member;
 }
@@ -35,7 +42,7 @@ function guestOf({ members }: OperatorScene): Member {
 /** Returns all members, or all but the guest, which the operator then forgets. */
 function perhapsWithoutGuest(scene: OperatorScene): readonly Member[] {
   if (scene.stage.random.chance(2, 3)) return scene.members;
-  scene.stage.spared.delete(guestOf(scene).peerId);
+  lockOut(scene.stage, [guestOf(scene)]);
   return scene.members.filter(({ name }) => name !== GUEST);
 }
 
@@ -52,7 +59,7 @@ async function revoke(scene: OperatorScene): Promise<void> {
   const { random, simulation } = stage;
   const target = random.chance(1, 2) ? guestOf(scene) : random.pick(members);
   const others = members.filter((member) => member !== target);
-  stage.spared.delete(target.peerId);
+  lockOut(stage, [target]);
   await updateEach(stage, others, { revoked: [target.peerId] });
   await simulation.sleep(random.chance(3, 4) ? random.between(2_000, 15_000) : random.between(40_000, 90_000));
   await updateEach(stage, others, { revoked: [] });
@@ -60,9 +67,10 @@ async function revoke(scene: OperatorScene): Promise<void> {
 
 /** The issuer gives one member no ticket, until well after its last one has ended. */
 async function lapse(scene: OperatorScene): Promise<void> {
-  const { issuer, model, simulation, random, spared } = scene.stage;
-  const { peerId } = random.chance(1, 2) ? guestOf(scene) : random.pick(scene.members);
-  spared.delete(peerId);
+  const { issuer, model, simulation, random } = scene.stage;
+  const target = random.chance(1, 2) ? guestOf(scene) : random.pick(scene.members);
+  const { peerId } = target;
+  lockOut(scene.stage, [target]);
   issuer.denied.add(peerId);
   const leftMs = Math.max(0, model.lapseMsOf(peerId) - simulation.world.nowUs / 1_000);
   await simulation.sleep(leftMs + random.between(2_000, 8_000));
@@ -102,7 +110,7 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
   const { issuer, simulation, random, plan } = stage;
   const isRotating = random.chance(2, 3);
   const awayMs = random.chance(3, 4) ? random.between(3_000, HARMLESS_OUTAGE_MS) : random.between(40_000, 65_000);
-  if (isRotating && awayMs > HARMLESS_OUTAGE_MS) stage.spared.clear();
+  if (isRotating && awayMs > HARMLESS_OUTAGE_MS) lockOut(stage, members);
   const admitted = members.filter(({ peerId }) => stage.spared.has(peerId));
   // The rule of a stream has no grace, so it cuts when the last ticket that it could judge ends.
   if (isRotating && plan.hasStreamRule) stage.spared.clear();
@@ -128,10 +136,11 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
   await simulation.sleep(RECOVERY_MS);
 }
 
-async function takeIssuerAway({ stage }: OperatorScene): Promise<void> {
+async function takeIssuerAway({ stage, members }: OperatorScene): Promise<void> {
   const { issuer, simulation, random, plan } = stage;
   const isShort = random.chance(3, 4);
-  if (!isShort || plan.hasStreamRule) stage.spared.clear();
+  if (!isShort) lockOut(stage, members);
+  if (plan.hasStreamRule) stage.spared.clear();
   issuer.state = "refusing";
   await simulation.sleep(isShort ? random.between(8_000, HARMLESS_OUTAGE_MS) : plan.ticketLifeMs + 35_000);
   issuer.state = "up";

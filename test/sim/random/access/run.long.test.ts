@@ -44,6 +44,12 @@ for (const [effect, seed] of EFFECTS_OF) {
   });
 }
 
+test("a member that is revoked for a minute may report that its calls fail", async () => {
+  const { verdict, reason, faults } = await runAccess(2_701_100_154);
+  equal(verdict, "ok", reason);
+  ok((faults.revocation ?? 0) > 0, JSON.stringify(faults));
+});
+
 test("all acts, faults and forgeries come in some run", () => {
   const drawn = new Set(plans.flatMap(({ acts, faults, stranger, hand }) => [...acts, ...faults, stranger, hand]));
   for (const kind of [...ACTS, ...FAULTS, ...FORGERIES]) ok(drawn.has(kind), kind);

@@ -34,8 +34,8 @@ export async function runAccess(
   { keepTrace }: { readonly keepTrace?: boolean } = {},
 ): Promise<AccessRunReport> {
   const simulation = new Simulation({ seed, keepTrace, virtualMsMax: VIRTUAL_MS_MAX });
-  forbidFalseProblems(simulation);
   const run = new AccessRun(simulation);
+  forbidFalseProblems(simulation, ({ peerId }) => (run.stage.lockedOut.has(peerId) ? ["calls-failing"] : []));
   let cause: unknown;
   let hasFailed = false;
   try {
@@ -70,6 +70,7 @@ class AccessRun {
       model,
       count,
       spared: new Set(),
+      lockedOut: new Set(),
     };
     this.load = new Load(this.stage);
     this.#wiretap = new Wiretap(this.stage);

@@ -37,6 +37,8 @@ export interface AccessStage {
   readonly model: AccessModel;
   /** Members that no fault and no act has harmed. Links between them must stay, and lose no value. */
   readonly spared: Set<PeerId>;
+  /** Members that an act has kept out of the network, so that their calls fail. */
+  readonly lockedOut: Set<PeerId>;
   readonly count: (effect: Effect) => void;
 }
 
